@@ -62,7 +62,7 @@ fn of_node(InboxItem { kind, name, node_id, owner, route, service, auth, .. }: I
             (format!("auth approve {}", auth.auth_id), format!("to {}@{}", auth.local_user, auth.destination))
         }
         (_, Some(auth)) if !owner.is_empty() => (
-            format!("auth register {} --user {}", auth.auth_id, shlex::try_quote(&owner).unwrap_or_default()),
+            format!("auth register {} --user {}", auth.auth_id, quorumscale_util::shell::word(&owner)),
             format!("logging in again from {}", auth.address),
         ),
         (_, Some(auth)) => (format!("auth register {} --user USER", auth.auth_id), format!("from {}", auth.address)),

@@ -26,7 +26,7 @@ impl Preview {
             impact => impact.unwrap_or_default(),
         };
         let mut lines = list(&impact);
-        let undo = format!("{} trash restore {target}", context.invocation());
+        let undo = format!("{} trash restore {}", context.invocation(), quorumscale_util::shell::word(&target));
         lines.extend(impact.retention.iter().map(|time| format!("For {time}, you can undo this with \"{undo}\".")));
         if self.dry_run {
             lines.push("This was a dry run, so nothing was changed.".into());

@@ -91,7 +91,7 @@ pub(super) async fn run(context: &mut Context<'_>, args: &Join) -> Result<(), Er
             missing.join("\n  "),
             welcome.from,
             context.program,
-            paths.config.display()
+            quorumscale_util::shell::word(paths.config.display())
         )));
     }
     machine::start(context, &paths).await

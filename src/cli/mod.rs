@@ -35,6 +35,7 @@ mod debug;
 mod diagnose;
 mod dns;
 mod error;
+mod escape;
 mod federated_identities;
 mod funnel;
 mod generate;

@@ -113,8 +113,8 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
         Command::Get(bypass) => {
             bypass.warn(context);
             let response: Policy = context.client()?.call("getting policy", V1::getPolicy).await?;
-            // The policy is already a document, so print it verbatim in every output format.
-            context.terminal.print(&(response.policy + "\n"))
+            // The policy is already a document, so it is the same in every output format.
+            context.terminal.print_document(&(response.policy + "\n"))
         }
         Command::Set(args) => {
             let body = args.body(context)?;

@@ -152,10 +152,11 @@ async fn get(context: &mut Context<'_>, args: &Get) -> Result<(), Error> {
         return Err(Error::message("a recording is always written in asciinema's format: remove --output"));
     }
     // The file is untrusted, and may contain escape sequences.
-    if context.is_on_screen() {
+    let archive = args.storage.archive(context);
+    let Some(out) = context.terminal.redirected() else {
         return Err(Error::message("redirect the recording to a file, or pipe it to \"asciinema play -\""));
-    }
-    let (archive, out, mut written) = (args.storage.archive(context)?, &mut context.terminal.out, Ok(()));
+    };
+    let (archive, mut written) = (archive?, Ok(()));
     let write = |part: &[u8]| {
         written = out.write_all(part);
         written.is_ok()

@@ -113,8 +113,7 @@ fn padded(text: &str, columns: usize) -> String {
 
 /// Replaces control characters and bidirectional formatting characters, which could manipulate the terminal.
 pub(super) fn sanitize(text: &str) -> String {
-    let is_unsafe = |c: char| c.is_control() || matches!(c, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
-    text.replace(is_unsafe, "\u{fffd}")
+    text.replace(super::escape::is_unsafe, "\u{fffd}")
 }
 
 /// Applies a color to the text, if one is given.
@@ -125,7 +124,7 @@ pub(super) fn paint(text: &str, color: Option<Color>) -> String {
         Some(Color::Green) => 92,
         Some(Color::Yellow) => 93,
     };
-    format!("\x1b[{code}m{text}\x1b[0m")
+    super::escape::styled(text, code)
 }
 
 #[cfg(test)]
@@ -167,7 +166,7 @@ mod tests {
     fn colors_do_not_change_widths() {
         let mut table = Table::new(&["Connected", "x"]);
         table.row(vec![Cell::good("online", true), "1".into()]);
-        let text = table.render(TableStyle { width: Some(80), color: true });
+        let text = crate::cli::escape::escaped(&table.render(TableStyle { width: Some(80), color: true }));
         assert!(text.contains("\x1b[92monline\x1b[0m     1"), "{text:?}");
     }
 }

@@ -84,7 +84,7 @@ fn string(text: &str) -> String {
     if is_time(text) {
         return text.into();
     }
-    let control = text.chars().any(|c| c.is_control() || c == '\u{2028}' || c == '\u{2029}' || c == '\u{feff}');
+    let control = text.chars().any(|c| super::escape::is_unsafe(c) || c == '\u{feff}');
     if text.is_empty() || control || is_ambiguous(text) {
         return serde_json::to_string(text).unwrap_or_default();
     }

@@ -44,7 +44,10 @@ pub async fn take_over(config: &Config, cluster: &Cluster, stop: &CancellationTo
         HeadscaleDatabase::Postgres(server) => (format!("{:?} in PostgreSQL", server.name), false),
     };
     let config_file = config.file.clone().unwrap_or_else(|| "config.yaml".into());
-    let command = format!("quorumscale -c {0} import headscale --headscale-config {0}", config_file.display());
+    let command = format!(
+        "quorumscale -c {0} import headscale --headscale-config {0}",
+        quorumscale_util::shell::word(config_file.display())
+    );
     if is_in_use || !predecessor.is_replaced_in_place {
         let remedy = format!("Before clients connect here, stop Headscale and run \"{command}\"");
         return warn_while_empty(format!("{database} has not been imported. {remedy}"));

@@ -22,6 +22,7 @@ pub mod processor;
 pub mod redact;
 pub mod request_id;
 pub mod sensitive;
+pub mod shell;
 pub mod small_map;
 pub mod supervisor;
 pub mod text_file;

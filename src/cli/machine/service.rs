@@ -47,7 +47,7 @@ fn exec_server(context: &mut Context<'_>, paths: &ReplicaPaths) -> Error {
         "There is no systemd service for this configuration, so the server runs in this terminal until Ctrl-C. To start it again:\n  \
          {} serve -c {}",
         context.program,
-        paths.config.display()
+        quorumscale_util::shell::word(paths.config.display())
     ));
     let program = match std::env::current_exe() {
         Ok(program) => program,

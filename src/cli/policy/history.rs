@@ -24,13 +24,16 @@ pub(super) struct Versions {
     to: Option<u64>,
 }
 
-/// Lists the policy versions, or prints one version. The text is printed verbatim unless JSON or YAML is requested.
+/// Lists the policy versions, or prints one version. Only its text is printed, unless JSON or YAML is requested.
 pub(super) async fn show(context: &mut Context<'_>, selector: Selector) -> Result<(), Error> {
     let client = context.client()?;
     if let Some(version) = selector.version {
         let route = V1::getPolicyVersion.at([&version]);
         let policy: PolicyOfVersion = client.call("getting policy version", route).await?;
-        return context.show(policy.policy.clone(), &policy);
+        if context.format == Format::Human {
+            return context.terminal.print_document(&(policy.policy + "\n"));
+        }
+        return context.show("", &policy);
     }
     let history: PolicyHistory = client.call("getting policy history", V1::listPolicies).await?;
     let text = table(&history.versions).render(context.terminal.style());

@@ -135,7 +135,7 @@ pub(super) fn total(slots: &[Slot]) -> usize {
 pub(super) fn grid(table: &Table, slots: &[Slot], color: bool) -> Vec<String> {
     let titles: Vec<Cell> = table.header.iter().map(|title| title.to_uppercase().into()).collect();
     let header = line(slots, &titles, 0, false);
-    let mut lines = vec![if color { format!("\x1b[1m{header}\x1b[0m") } else { header }];
+    let mut lines = vec![if color { crate::cli::escape::styled(&header, 1) } else { header }];
     for row in &table.rows {
         let height = slots.iter().map(|slot| row[slot.index].lines.len()).max().unwrap_or(0);
         lines.extend((0..height).map(|number| line(slots, row, number, color)));

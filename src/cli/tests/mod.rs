@@ -6,6 +6,7 @@ mod errors;
 mod fake;
 mod files;
 mod funnel;
+mod hostile;
 mod local;
 mod lock;
 mod names;
@@ -40,6 +41,7 @@ struct Call {
     environment: Environment,
     input: Vec<u8>,
     color: bool,
+    is_file: bool,
     columns: Option<usize>,
 }
 
@@ -47,7 +49,7 @@ struct Call {
 fn call(line: &str) -> Call {
     let args = std::iter::once("headscale").chain(line.split_whitespace()).map(String::from).collect();
     let environment = Environment { env: Default::default(), directories: Vec::new(), root: false, package: None };
-    Call { args, environment, input: Vec::new(), color: false, columns: None }
+    Call { args, environment, input: Vec::new(), color: false, is_file: false, columns: None }
 }
 
 impl Call {
@@ -77,6 +79,11 @@ impl Call {
         self
     }
 
+    fn into_file(mut self) -> Self {
+        self.is_file = true;
+        self
+    }
+
     fn in_color(mut self) -> Self {
         self.color = true;
         self
@@ -93,14 +100,11 @@ impl Call {
 
     fn run_with(self, serve: Serve) -> Output {
         let (out, err) = (Buffer::default(), Buffer::default());
-        let mut terminal = Terminal {
-            is_interactive: !self.input.is_empty(),
-            input: Box::new(std::io::Cursor::new(self.input)),
-            out: Box::new(out.clone()),
-            err: Box::new(err.clone()),
-            color: self.color,
-            columns: self.columns,
-        };
+        let is_interactive = !self.input.is_empty();
+        let input = Box::new(std::io::Cursor::new(self.input));
+        let mut terminal = Terminal::new(input, Box::new(out.clone()), Box::new(err.clone()));
+        (terminal.is_interactive, terminal.is_file) = (is_interactive, self.is_file);
+        (terminal.color, terminal.columns) = (self.color, self.columns);
         let args = self.args.into_iter().map(Into::into).collect();
         let code = execute(args, &mut terminal, self.environment, serve);
         Output { code, out: out.text(), err: err.text() }

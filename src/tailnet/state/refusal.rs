@@ -265,7 +265,7 @@ pub enum UserConflict {
     InvitedTwice,
     #[error("an invitation cannot remove your own admin role: omit the role")]
     OwnAdminRole,
-    #[error("{0} already has an account: to replace it, run \"quorumscale users reset {0}\"")]
+    #[error("{0} already has an account: to replace it, run \"quorumscale users reset {word}\"", word = quorumscale_util::shell::word(.0))]
     HasAccount(String),
     #[error("{user} is a user from an identity provider: invite {email} if you mean that user, or choose another name")]
     ProviderUser { user: String, email: String },

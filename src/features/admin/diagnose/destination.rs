@@ -83,7 +83,10 @@ fn label<'n>(view: &State, name: &'n str) -> &'n str {
 pub fn suggestion(view: &State, typed: &str) -> String {
     let typed = label(view, typed);
     if trash::items(view).any(|(_, item)| item.content.kind() == "node" && item.content.name() == typed) {
-        return format!("It is in the trash. To restore it, run \"quorumscale nodes restore {typed}\".");
+        return format!(
+            "It is in the trash. To restore it, run \"quorumscale nodes restore {}\".",
+            quorumscale_util::shell::word(typed)
+        );
     }
     if let Some(share) = view.received_shares().find(|share| share.name.split('.').next() == Some(typed)) {
         return format!("Did you mean {}? A shared node needs its full name.", share.name);

@@ -67,7 +67,8 @@ fn ssh(context: &Context, user: &str, node: &Node, budget: &Budget) -> Result<Op
             "check" => Stage::Policy.warning(FindingCode::SshCheck, format!("{allows}, after a check in the browser.")),
             _ => {
                 let finding = denied(context, FindingCode::SshDenied, &subject, explanation.near_misses.first());
-                let command = format!("policy explain ssh {} {user}@{}", context.source.given_name, node.given_name);
+                let login = quorumscale_util::shell::word(format_args!("{user}@{}", node.given_name));
+                let command = format!("policy explain ssh {} {login}", context.source.given_name);
                 match explanation.near_misses.is_empty() {
                     // The reason can also be a missing recorder.
                     true => finding.with_fix(context.admin_fix("review the SSH rules", &command)),
