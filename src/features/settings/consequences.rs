@@ -67,7 +67,7 @@ impl fmt::Display for RemovedProvider {
     fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
         let Self { issuer, users, is_replaced } = self;
         write!(f, "{issuer} has {users} user{}. ", if *users == 1 { "" } else { "s" })?;
-        let command = format!("\"quorumscale users move-provider --from {issuer}\"");
+        let command = format!("\"quorumscale users move-provider --from {}\"", quorumscale_util::shell::word(issuer));
         if !is_replaced {
             return write!(f, "To keep their access, move them to another provider with {command}");
         }

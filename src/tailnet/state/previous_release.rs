@@ -11,8 +11,8 @@ use crate::people::assets::AssetId;
 use crate::sharing::ShareEdit;
 use crate::table::{ApiKeyOwners, AuthKeyCreators, Table};
 use crate::{
-    AlertKind, COMMAND_FORMAT, Command, Conflict, Done, Import, KeyHash, Missing, Outcome, Owner, PreAuthKey, Refused,
-    State, Tag, TailnetId, UserId, WebhookEdit,
+    AlertKind, COMMAND_FORMAT, Command, Conflict, Done, Import, KeyHash, LogStreamEdit, Missing, Outcome, Owner,
+    PreAuthKey, Refused, State, Tag, TailnetId, UserConflict, UserId, WebhookEdit,
 };
 
 /// The format of the previous release, and the oldest one whose rules this release has. `migrate` converts older data.
@@ -48,6 +48,11 @@ pub fn understands(command: &Command) -> bool {
     if matches!(command, Command::SetUserAccess { token: Some(token), .. } if token.is_inconclusive) {
         return false;
     }
+    match command {
+        Command::EditLogStream { edit: LogStreamEdit::Seal { .. } } => return false,
+        Command::EditLogStream { edit: LogStreamEdit::Set(config) } if !config.sealed_url.is_empty() => return false,
+        _ => {}
+    }
     let name: &str = command.into();
     !is_new_for_people(command) && COMMANDS.split(' ').any(|known| known == name)
 }
@@ -67,6 +72,10 @@ fn is_new_for_people(command: &Command) -> bool {
 /// Returns an outcome as it is stored and sent to other replicas. The previous release has text in place of some types.
 pub(crate) fn stored_outcome(state: &State, outcome: Outcome) -> Outcome {
     let as_text = |refused| match refused {
+        // The previous release doesn't quote the name.
+        Refused::Conflict(Conflict::User(UserConflict::HasAccount(name))) => Refused::Conflict(Conflict::Text(
+            format!("{name} already has an account: to replace it, run \"quorumscale users reset {name}\""),
+        )),
         Refused::Conflict(conflict) => Refused::Conflict(Conflict::Text(conflict.to_string())),
         Refused::Missing(item) => Missing::Text(item.to_string()).into(),
         other => other,

@@ -378,3 +378,14 @@ pub enum TrashConflict {
     #[error("another tailnet now has the name or domain of {name}: rename or delete that one first ({reason})")]
     TailnetReplaced { name: String, reason: Box<Refused> },
 }
+
+#[cfg(test)]
+mod tests {
+    use super::UserConflict;
+
+    #[test]
+    fn suggested_command_quotes_the_name() {
+        let message = UserConflict::HasAccount("bob;>file".into()).to_string();
+        assert!(message.ends_with("\"quorumscale users reset 'bob;>file'\""), "{message}");
+    }
+}

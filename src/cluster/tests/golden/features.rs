@@ -137,6 +137,21 @@ pub(super) fn proposals(state: &State) -> Vec<Proposal> {
             domain: "app.example.org".parse().unwrap(),
             nodes: vec![session.node],
         })),
+        feature(Command::EditLogStream {
+            edit: quorumscale_state::LogStreamEdit::Seal {
+                version: state.log_stream().map_or(0, |stream| stream.version),
+                config: Box::new(quorumscale_state::LogStreamConfig {
+                    destination: quorumscale_state::LogDestination::Splunk {
+                        url: "https://example.com/(redacted)".into(),
+                    },
+                    user: String::new(),
+                    sealed_secret: "sealed".into(),
+                    sealed_url: "sealed".into(),
+                    upload_period_minutes: 0,
+                    compression: quorumscale_state::LogCompression::None,
+                }),
+            },
+        }),
         feature(Command::Joining(JoiningEdit::ConfirmMap(session.node))),
         feature(Command::Joining(JoiningEdit::SupersedeLogins(state.logins().next().unwrap().machine_key))),
         Command::Tick.into(),

@@ -113,7 +113,9 @@ pub(super) fn explain(explainer: &Explainer, source: &str, destination: &str) ->
     }) {
         notes.push(format!(
             "an SSH rule is not enough: the policy must also allow traffic to port {PORT}; see \"policy explain \
-             {source} {name}:{PORT}\""
+             {} {}\"",
+            quorumscale_util::shell::word(source),
+            quorumscale_util::shell::word(format_args!("{name}:{PORT}"))
         ));
     }
     notes.extend(evaluator.approvals(&sources, &destinations));
