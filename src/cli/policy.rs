@@ -2,6 +2,7 @@
 
 mod explain;
 mod history;
+mod namesakes;
 mod preview;
 
 use super::context::Context;
@@ -29,6 +30,8 @@ pub(super) const EXAMPLES: &[&str] = &[
     "policy history",
     "policy diff 1 2",
     "policy rollback 1",
+    "policy namesakes",
+    "policy rebind sam@",
 ];
 
 #[derive(Debug, Args)]
@@ -68,6 +71,15 @@ enum Command {
     Diff(history::Versions),
     /// Restore an earlier policy version
     Rollback(history::Selector),
+    /// List the users and services that the rules for their name don't apply to
+    ///
+    /// A name in the policy keeps referring to the first user or service that it matched.
+    Namesakes,
+    /// Give the rules for a name to the user or service that has the name now
+    Rebind {
+        #[arg(value_name = "NAME")]
+        name: String,
+    },
 }
 
 #[derive(Debug, Args)]
@@ -139,6 +151,8 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
         Command::History(selector) => history::show(context, selector).await,
         Command::Diff(versions) => history::diff(context, versions).await,
         Command::Rollback(selector) => history::rollback(context, selector).await,
+        Command::Namesakes => namesakes::list(context).await,
+        Command::Rebind { name } => namesakes::rebind(context, &name).await,
     }
 }
 

@@ -157,7 +157,9 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
     let style = show::Style { program: context.invocation(), table: context.terminal.style() };
     match group.command {
         Command::Create { service, fields } => {
-            let created = client.send("creating service", V1::createService, &fields.body(Some(&service.name))).await?;
+            let created: Service =
+                client.send("creating service", V1::createService, &fields.body(Some(&service.name))).await?;
+            created.warnings.iter().for_each(|warning| context.warn(warning));
             context.show(style.created(&created), &created)
         }
         Command::List(consistency) => {
@@ -180,6 +182,7 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
             }
             let updated: Service =
                 client.send("updating service", V1::updateService.at([&service.name]), &body).await?;
+
             context.show(style.with_notes(format!("Service {} updated", updated.name), &updated), &updated)
         }
         Command::Approve(host) => decide(context, &style, &host, Decision::Approve).await,

@@ -11,8 +11,11 @@ use quorumscale_api::route::V1;
 use quorumscale_api::shares::{GuestNode, ReceivedShare, SentShare, ShareList};
 use serde_json::{Value, json};
 
-pub(super) const EXAMPLES: &[&str] =
-    &["shares create laptop --reusable", "shares accept CODE --tailnet lab --user grace", "shares delete 1"];
+pub(super) const EXAMPLES: &[&str] = &[
+    "shares create laptop --ports 443 --reusable",
+    "shares accept CODE --tailnet lab --user grace",
+    "shares delete 1",
+];
 
 #[derive(Debug, Args)]
 pub(super) struct Group {
@@ -34,7 +37,7 @@ enum Command {
         /// Let the recipients use the node as an exit node
         #[arg(long)]
         exit_node: bool,
-        /// Share only these ports, such as 443,8000-8099
+        /// Ports to share, such as 443,8000-8099 (default: those that rules for autogroup:shared allow)
         #[arg(long, value_name = "strings", value_delimiter = ',')]
         ports: Vec<String>,
     },
@@ -65,6 +68,10 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
             let body = json!({"nodeId": node, "isMultiUse": reusable, "allowsExitNode": exit_node, "ports": ports});
             let share: SentShare = client.send("sharing the node", V1::createShare, &body).await?;
             context.show(share.code.clone().unwrap_or_default(), &share)?;
+            if ports.is_empty() && !exit_node {
+                context
+                    .warn("without --ports, this share opens only what the policy's rules for autogroup:shared allow");
+            }
             if context.is_on_screen() {
                 context.eprintln(&format!(
                     "\nSend this code to the other tailnet's admin, who runs \"{} shares accept CODE --user USER\".",
@@ -115,7 +122,7 @@ fn shares(list: &ShareList) -> Table {
             share.node.as_str().into(),
             users,
             expires.into(),
-            Cell::list(&share.ports),
+            if share.ports.is_empty() { "by policy".into() } else { Cell::list(&share.ports) },
         ]);
     }
     for ReceivedShare { id, node, user, .. } in &list.received {

@@ -147,6 +147,7 @@ async fn create(context: &mut Context<'_>, args: Create) -> Result<(), Error> {
         "name": name, "displayName": args.display_name, "email": args.email, "pictureUrl": args.picture_url
     });
     let response: UserResponse = context.client()?.send("creating user", V1::createUser, &body).await?;
+    response.warnings.iter().for_each(|warning| context.warn(warning));
     context.show("User created", &response.user)
 }
 
@@ -206,10 +207,11 @@ async fn rename(context: &mut Context<'_>, args: Rename) -> Result<(), Error> {
     let response: UserResponse = client.send("renaming user", route, &json!({})).await?;
     if is_named && !updates {
         context.warn(&format!(
-            "the policy's rules for {:?} no longer match: edit the policy, or use --update-policy next time",
+            "the policy still calls this user {:?}, and its rules keep applying: use --update-policy to change the text too",
             user.name
         ));
     }
+    response.warnings.iter().for_each(|warning| context.warn(warning));
     context.show(if is_named && updates { "User renamed, and policy updated" } else { "User renamed" }, &response.user)
 }
 

@@ -56,6 +56,7 @@ impl Value {
     /// Parses JSON, allowing comments and trailing commas.
     pub(super) fn parse_json(text: &str) -> Result<Self, SyntaxError> {
         let options = ParseOptions { allow_comments: true, allow_trailing_commas: true, ..Default::default() };
+        let text = &quorumscale_util::hujson::normalize(text);
         let parsed = parse_to_ast(text, &CollectOptions::default(), &options)
             .map_err(|error| SyntaxError::Json(error.to_string()))?;
         parsed.value.map_or(Ok(Value::Map(Vec::new())), |value| Self::of_json(&value))

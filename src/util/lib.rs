@@ -10,6 +10,7 @@ pub mod clock;
 pub mod connect;
 pub mod duration;
 pub mod http_client;
+pub mod hujson;
 pub mod id_map;
 pub mod idle_threads;
 pub mod json_size;

@@ -69,7 +69,7 @@ impl Three {
             assert_eq!(status(client)["TailscaleIPs"][0], "100.64.0.1");
             assert_eq!(status(client)["Peer"], Value::Null);
         }
-        let code = cluster.cli(1, "--tailnet prod shares create db");
+        let code = cluster.cli(1, "--tailnet prod shares create db --ports 1-65535");
         cluster.cli(1, &format!("--tailnet lab shares accept {code} --user alice"));
         let three = Self { desk, db, laptop, port: web_server() };
         three.check(cluster, 1, "first").await;
@@ -385,7 +385,7 @@ async fn share_works_with_own_relays_and_a_full_range() {
     let key = key_in(&cluster, "prod");
     let db = Three::client(&cluster, 1, "db", &key).await;
     let laptop = Three::client(&cluster, 2, "laptop", &key_in(&cluster, "lab")).await;
-    let code = cluster.cli(1, "--tailnet prod shares create db");
+    let code = cluster.cli(1, "--tailnet prod shares create db --ports 1-65535");
     cluster.cli(1, &format!("--tailnet lab shares accept {code} --user alice"));
     reaches(&laptop, "db.prod.internal", web_server()).await;
     assert_eq!(

@@ -88,7 +88,8 @@ impl Style {
     }
 
     fn notes(&self, service: &Service) -> Vec<String> {
-        service.hosts.iter().filter_map(|host| self.note(service, host)).collect()
+        let warnings = service.warnings.iter().map(|warning| format!("Warning: {warning}"));
+        warnings.chain(service.hosts.iter().filter_map(|host| self.note(service, host))).collect()
     }
 
     /// Returns the reason that a host has no clients, and the next step.

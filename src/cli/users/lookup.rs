@@ -164,4 +164,6 @@ pub(in crate::cli) fn role_name(text: &str) -> &str {
 #[derive(Deserialize)]
 pub(super) struct UserResponse {
     pub user: User,
+    #[serde(default)]
+    pub warnings: Vec<String>,
 }

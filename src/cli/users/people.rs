@@ -120,6 +120,7 @@ async fn invite(context: &mut Context<'_>, body: Value) -> Result<(), Error> {
     let invite: UserInvite =
         context.client()?.with_min_timeout(EMAIL_TIMEOUT).send("inviting user", V1::inviteUser, &body).await?;
     context.show(invite.url.clone().unwrap_or_default(), &invite)?;
+    invite.warnings.iter().for_each(|warning| context.warn(warning));
     invite.email_error.iter().for_each(|error| context.warn(&sanitize(error)));
     if context.format == Format::Human {
         let step = match invite.email_state.as_deref() {

@@ -159,6 +159,7 @@ pub fn operations() -> Permitted {
         group(policy::operations(), ReadPolicy, ManagePolicy),
         group(policy::groups::operations(), ReadPolicy, ManagePolicy),
         group(policy::history::operations(), ReadPolicy, ManagePolicy),
+        group(policy::namesakes::operations(), ReadPolicy, ManagePolicy),
         group(policy::explain::operations(), ReadPolicy, ReadPolicy),
         group(policy::recording::operations(), ReadRecording, ManagePolicy),
         admin(audit::operations()),

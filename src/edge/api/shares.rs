@@ -66,7 +66,7 @@ pub struct SentShare {
     pub node: String,
     pub is_multi_use: bool,
     pub allows_exit_node: bool,
-    /// Empty if the share is not limited to some ports.
+    /// Empty if the policy's rules for `autogroup:shared` decide.
     #[serde(default)]
     pub ports: Vec<String>,
     pub created_at: String,
@@ -120,7 +120,8 @@ struct NewShare {
     is_multi_use: bool,
     #[serde(default)]
     allows_exit_node: bool,
-    /// The TCP and UDP ports to share, such as `443` or `8000-8099`. The default is all ports.
+    /// The TCP and UDP ports to share, such as `443` or `8000-8099`. Without any, the share opens only what the
+    /// policy's rules for `autogroup:shared` allow.
     #[serde(default)]
     #[schemars(length(max = 32), inner(regex(pattern = "^[0-9]{1,5}(-[0-9]{1,5})?$")))]
     ports: Vec<String>,
@@ -190,7 +191,7 @@ fn why_all_inactive(view: &View) -> Option<&'static str> {
 fn why_unused(view: &View, share: &Share) -> &'static str {
     why_all_inactive(view).unwrap_or(match view.authorized(share.terms.node) {
         None => "the node is expired, unapproved or belongs to a disabled user",
-        Some(_) => "it is still being set up, the recipients have no active nodes, or your autogroup:shared rules omit the node",
+        Some(_) => "it is still being set up, the recipients have no active nodes, or it needs a rule for autogroup:shared that includes the node",
     })
 }
 

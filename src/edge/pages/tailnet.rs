@@ -34,7 +34,7 @@ pub async fn select(State(default): State<Arc<Options>>, mut request: Request, n
     let (path, query) = (request.uri().path(), request.uri().query().unwrap_or_default());
     let parameter = |name| form_urlencoded::parse(query.as_bytes()).find(|(key, _)| key == name).map(|(_, it)| it);
     let view = default.cluster.view();
-    let in_address = split_login_path(path).map(|(name, _)| name.into());
+    let in_address = split_login_path(path).map(|(name, _)| view.find_for_login(name));
     let id = match path.rsplit('/').next().and_then(|id| id.parse().ok()).map(Claim::Request) {
         _ if !view.has_hosted() && in_address.is_none() => None,
         // The login may have just started or moved on another replica. The page's polls can wait for that.
@@ -51,7 +51,7 @@ pub async fn select(State(default): State<Arc<Options>>, mut request: Request, n
                 found => found,
             },
         },
-        None => match in_address.or_else(|| parameter("tailnet")).map(|name| view.find_tailnet(&name)) {
+        None => match in_address.or_else(|| parameter("tailnet").map(|name| view.find_tailnet(&name))) {
             Some(None) => return error_page(StatusCode::NOT_FOUND, NO_SUCH_TAILNET),
             found => found.flatten(),
         },
@@ -118,7 +118,7 @@ pub async fn choose(Extension(options): Extension<Arc<Options>>, Path(id): Path<
             "This login already has a tailnet. For another, run \"tailscale login\".",
         );
     };
-    let Some(chosen) = options.cluster.view().find_tailnet(name.trim()) else {
+    let Some(chosen) = options.cluster.view().find_for_login(name.trim()) else {
         return refusal(
             StatusCode::BAD_REQUEST,
             &format!("No tailnet is named \"{:.64}\". Ask your administrator.", name.trim()),

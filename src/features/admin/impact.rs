@@ -10,7 +10,8 @@ use quorumscale_policy::{PolicyView, mentions};
 use quorumscale_state::people::assets::{Asset, AssetId};
 use quorumscale_state::people::{chain, local_user, offboarding, suspension};
 use quorumscale_state::{
-    DnsName, DnsRecord, HostHealth, Node, NodeId, Owner, RecordData, Service, State, User, funnel_domains, trash,
+    DnsName, DnsRecord, HostHealth, Node, NodeId, Owner, RecordData, Service, State, User, funnel_domains,
+    policy_names, trash,
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -281,22 +282,18 @@ impl<'v> Change<'v> {
             listing(&text, lines.iter().map(|line| format!("line {line}")))
         };
         let text = view.policy().map_or("", |policy| &policy.text);
-        let users: BTreeSet<_> = self.users.iter().flat_map(|user| names_of(user)).collect();
-        let names_user = !users.is_empty()
-            && mentions(text, &|name| users.contains(name)).iter().any(|(section, _)| !is_test(section));
-        let inherited = "A new user with the same name or email address would get this access, so edit the policy too.";
-        mentions(text, &matches).into_iter().map(describe).chain([names_user.then(|| inherited.into())]).collect()
+        mentions(text, &matches).into_iter().map(describe).collect()
     }
 
     /// Returns the names that would match nothing after the change.
     fn names_in_policy(&self, view: &State) -> BTreeSet<String> {
-        let mut names: BTreeSet<_> = self.users.iter().flat_map(|user| names_of(user)).collect();
+        let mut names: BTreeSet<_> = self.users.iter().flat_map(|user| names_of(view, user)).collect();
         let mut tags = BTreeSet::new();
         for node in self.nodes.values() {
             match &node.owner {
                 Owner::Tags(own) => tags.extend(own),
                 Owner::User(user) if view.nodes_of_user(*user).any(|other| self.remains(other.id)) => {}
-                Owner::User(user) => names.extend(view.user(*user).into_iter().flat_map(|user| names_of(user))),
+                Owner::User(user) => names.extend(view.user(*user).into_iter().flat_map(|user| names_of(view, user))),
             }
         }
         for node in view.nodes().filter(|node| self.remains(node.id)) {
@@ -306,16 +303,18 @@ impl<'v> Change<'v> {
         }
         let addresses = self.addresses().into_iter();
         names.extend(addresses.flat_map(|address| [address.to_string(), IpNet::from(address).to_string()]));
-        names.extend(
-            tags.iter().map(ToString::to_string).chain(self.services.iter().map(|service| service.name.to_string())),
-        );
+        names.extend(tags.iter().map(ToString::to_string).chain(
+            self.services.iter().flat_map(|it| policy_names::of_service(view, it)).map(|name| name.to_string()),
+        ));
         names.iter().map(|name| name.to_lowercase()).collect()
     }
 }
 
 /// Returns the ways in which a policy can name a user, in lowercase.
-fn names_of(user: &User) -> impl Iterator<Item = String> {
-    let names = [&user.name, &user.email, &user.provider_id].into_iter().filter(|name| !name.is_empty());
+fn names_of<'v>(view: &'v State, user: &'v User) -> impl Iterator<Item = String> {
+    let is_own = |name: &&str| !name.is_empty() && policy_names::bound_user(view, name).is_none_or(|id| id == user.id);
+    let own = [&user.name, &user.email, &user.provider_id].into_iter().map(String::as_str).filter(is_own);
+    let names = own.chain(policy_names::former_names(view, user));
     names.map(|name| name.to_lowercase() + if name.contains('@') { "" } else { "@" })
 }
 

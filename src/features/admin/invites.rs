@@ -53,6 +53,9 @@ pub struct UserInvite {
     pub email_state: Option<String>,
     /// Why the last attempt to email the link failed. The link works regardless.
     pub email_error: Option<String>,
+    /// Not empty if the policy's rules for the user's name belong to another user.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
 }
 
 fn key(options: &Options, invite: &Invite) -> Option<String> {
@@ -82,6 +85,7 @@ pub fn get(options: &Options, view: &View, id: &str) -> Result<UserInvite, Opera
         emailed_at: None,
         email_state: None,
         email_error: None,
+        warnings: crate::policy::namesakes::of_user(view, user.id),
     };
     match (outbox::get(view, id), invite.emailed) {
         (Some(email), _) => shown.set_delivery(&email.delivery, email.time),

@@ -106,7 +106,7 @@ pub fn json(bytes: &[u8]) -> Result<ParsedMap, ParseError> {
 
 /// Parses a map in YAML or HuJSON. Errors include the position and the cause.
 pub fn yaml(text: &str) -> Result<ParsedMap, ParseError> {
-    match jsonc_parser::parse_to_serde_value(text, &Default::default()) {
+    match jsonc_parser::parse_to_serde_value(&quorumscale_util::hujson::normalize(text), &Default::default()) {
         Ok(value @ Value::Object(_)) => return part(value),
         Err(error) if text.trim_start().starts_with('/') => {
             return Err(ParseError::Json(serde::de::Error::custom(error)));

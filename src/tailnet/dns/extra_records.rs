@@ -106,7 +106,8 @@ impl RecordsFile {
 
 fn parse(text: &str) -> Result<RecordsFile, RecordError> {
     // The file is edited by hand, so comments and trailing commas are allowed.
-    let json: Value = jsonc_parser::parse_to_serde_value(text, &jsonc_parser::ParseOptions::default())
+    let hujson = quorumscale_util::hujson::normalize(text);
+    let json: Value = jsonc_parser::parse_to_serde_value(&hujson, &jsonc_parser::ParseOptions::default())
         // YAML would misread some mistakes in JSON.
         .or_else(|error| {
             if text.trim_start().starts_with(['[', '{', '/']) {

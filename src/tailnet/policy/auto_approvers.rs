@@ -51,13 +51,13 @@ impl Policy {
         covering.flat_map(|(_, approvers)| approvers).collect()
     }
 
-    /// Returns the entries of `autoApprovers` that apply to a service with this name and these tags, with their keys.
+    /// Returns the entries of `autoApprovers` that apply to a service with these names and these tags, with their keys.
     pub(super) fn service_approvers<'p>(
         &'p self,
-        name: &'p ServiceName,
+        names: &'p [ServiceName],
         tags: impl IntoIterator<Item = &'p Tag>,
     ) -> impl Iterator<Item = (&'p str, &'p [Approver])> {
-        let keys = std::iter::once(name.as_str()).chain(tags.into_iter().map(Tag::as_str));
+        let keys = names.iter().map(ServiceName::as_str).chain(tags.into_iter().map(Tag::as_str));
         keys.filter_map(|key| Some((key, self.approvers.as_ref()?.services.get(key)?.as_slice())))
     }
 }

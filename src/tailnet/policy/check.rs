@@ -1,13 +1,16 @@
 //! Validates a submitted policy against the state of a cluster.
 
-use super::alias::domain_of;
+use super::alias::{Alias, domain_of};
 use super::diagnostics::{self, Diagnostic};
+use super::document_rules::{Ports, Rule};
 use super::hujson::{Document, Reference};
 use super::tailnet::{PolicyUser, Tailnet};
 use super::user_index::UserIndex;
 use super::{Budget, Policy, PolicyError, parse};
+use quorumscale_state::policy_names::{self, Namesake};
 use quorumscale_state::{Replica, State};
-use std::collections::BTreeSet;
+use quorumscale_util::hujson;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The result of validating a policy.
 #[derive(Clone, Debug)]
@@ -35,12 +38,22 @@ impl Diagnosis {
         if let Err(error) = parse::check_length(text) {
             return Self::rejected(error);
         }
-        let mut document = match Document::read(text) {
+        let normalized = hujson::normalize(text);
+        let mut document = match Document::read(&normalized) {
             Ok(document) => document,
             Err(error) => return Self { errors: vec![error.diagnostic().clone()], ..Self::rejected(error.into()) },
         };
         document.is_stored = is_stored;
         let policy = Policy::of_document(&document);
+        let hides_rules = normalized != text && policy.rules.is_none() && Policy::with_hidden_rules(text).is_some();
+        let is_unterminated =
+            !text.contains('\n') && hujson::normalize(&format!("{text}\n")).trim_end() != text.trim_end();
+        if let Some(root) = document.root.as_ref().filter(|_| hides_rules || is_unterminated) {
+            document.reject(
+                root,
+                "a carriage return does not end a // comment: save the file with LF or CRLF line endings",
+            );
+        }
         let checked = checks(&policy, &document);
         let has_failed_tests = document.findings.borrow().has_failed_tests;
         let (errors, warnings) = document.into_diagnostics();
@@ -69,6 +82,7 @@ impl Policy {
     /// Like [`Policy::check_within`], but also returns each error and warning separately. The tests run only if there
     /// are no other errors.
     pub fn diagnose(text: &str, state: &State, budget: &Budget) -> Diagnosis {
+        let state = &*policy_names::for_text(state, text);
         Diagnosis::of(text, parse::is_stored(text, state), |policy, document| {
             check_domains(document, &state.users().filter_map(|user| domain_of(&user.email)).collect());
             check_replicas(document, state);
@@ -76,6 +90,8 @@ impl Policy {
             let unknown = check_users(document, state, budget)?;
             warn_about_users(document, state, unknown);
             warn_about_services(document, state);
+            warn_about_namesakes(document, state);
+            check_rules_remain(policy, document, state);
             super::recording::warn_about_recorders(document, state);
             if policy.has_tests() && document.error_count() == 0 {
                 policy.run_tests(&Tailnet::of(state, policy), budget, document)?;
@@ -136,7 +152,7 @@ pub(super) fn check_domains(document: &Document, own: &BTreeSet<String>) {
 fn check_users(document: &Document, state: &State, budget: &Budget) -> Result<Vec<(usize, String)>, PolicyError> {
     // Scanning all users for every name would be quadratic, so only scan for names that several users share.
     let mut index = UserIndex::default();
-    state.users().for_each(|user| _ = index.set(user.id, Some(PolicyUser::of(user))));
+    state.users().for_each(|user| _ = index.set(user.id, Some(PolicyUser::of(state, user))));
     let (user_count, mut seen, mut unknown) = (state.users().count(), BTreeSet::new(), Vec::new());
     let findings = &mut *document.findings.borrow_mut();
     for (offset, reference) in &findings.references {
@@ -146,7 +162,7 @@ fn check_users(document: &Document, state: &State, budget: &Budget) -> Result<Ve
         if !seen.insert(text) {
             continue;
         }
-        if index.is_shared(name) {
+        if index.is_shared(name) && policy_names::bound_user(state, name).is_none() {
             let fix = "refer to each user by a single name";
             budget.spend(user_count * 4).map_err(|over| over.during(&format!("looking up {text:?}"), fix))?;
             let users: Vec<_> = token.candidates(state).map(|user| format!("{} (id {})", user.name, user.id)).collect();
@@ -156,7 +172,9 @@ fn check_users(document: &Document, state: &State, budget: &Budget) -> Result<Ve
                 continue;
             }
         }
-        if index.resolve_name(name).is_none() {
+        // `warn_about_namesakes` covers the names that someone else has taken.
+        let is_taken = policy_names::bound_user(state, name).is_some() && index.holders(name).next().is_some();
+        if index.resolve_name(name).is_none() && !is_taken {
             unknown.push((*offset, text.to_owned()));
         }
     }
@@ -184,10 +202,57 @@ fn warn_about_services(document: &Document, state: &State) {
     let (findings, mut seen) = (&mut *document.findings.borrow_mut(), BTreeSet::new());
     for (offset, reference) in &findings.references {
         let Reference::Service(name) = reference else { continue };
-        if state.service(name).is_none() && seen.insert(name) {
+        let meant = policy_names::bound_service(state, name.as_str()).unwrap_or(name);
+        if state.service(name).or(state.service(meant)).is_none() && seen.insert(name) {
             let name = name.as_str();
             let hint = document.suggest(name, state.services().map(|service| service.name.as_str()));
             findings.warnings.add(*offset, Some(name), format_args!("service {name:?} does not exist{hint}"));
         }
+    }
+}
+
+/// Describes a namesake, and the command that would give it the rules.
+pub fn namesake_warning(namesake: &Namesake) -> String {
+    format!("{namesake}; if they should, rebind the name (see \"quorumscale policy namesakes\")")
+}
+
+fn warn_about_namesakes(document: &Document, state: &State) {
+    let mut all: BTreeMap<_, _> = policy_names::namesakes(state).into_iter().map(|it| (it.name.clone(), it)).collect();
+    let findings = &mut *document.findings.borrow_mut();
+    for (offset, reference) in &findings.references {
+        let name = match reference {
+            Reference::User(token) => token.as_str(),
+            Reference::Service(name) => name.as_str(),
+            _ => continue,
+        };
+        let address = || Some(policy_names::bare(name)).filter(|it| it.contains('@')).map(str::to_ascii_lowercase);
+        if let Some(namesake) = all.remove(name).or_else(|| all.remove(&address()?)) {
+            findings.warnings.add(*offset, Some(name), namesake_warning(&namesake));
+        }
+    }
+}
+
+/// Rejects a policy that has lost its last section of rules, which would allow all traffic. `{}` asks for that.
+fn check_rules_remain(policy: &Policy, document: &Document, state: &State) {
+    let Some(root) = document.root.as_ref().filter(|root| !root.properties.is_empty()) else { return };
+    let is_restricted = || {
+        let active = state.policy().and_then(|active| Policy::parse(&active.text).ok());
+        active.is_some_and(|active| active.rules.is_some_and(|rules| !rules.iter().any(Rule::allows_everything)))
+    };
+    if policy.rules.is_none() && document.error_count() == 0 && is_restricted() {
+        document.reject(
+            root,
+            "without \"acls\" and \"grants\", this policy would allow all traffic: add \"grants\": [] to allow none, or \
+             \"grants\": [{\"src\": [\"*\"], \"dst\": [\"*\"], \"ip\": [\"*\"]}] to allow all",
+        );
+    }
+}
+
+impl Rule {
+    fn allows_everything(&self) -> bool {
+        let mut destinations = self.access.iter().filter(|it| it.protocol.is_none()).flat_map(|it| &it.destinations);
+        self.sources.contains(&Alias::Any)
+            && self.postures.is_empty()
+            && destinations.any(|(alias, ports)| *alias == Alias::Any && ports.contains(&Ports::ALL))
     }
 }

@@ -5,8 +5,9 @@ use super::sharing::{Guest, Guests};
 use super::tailnet::{Device, PolicyService, PolicyUser, Tailnet, is_subject};
 use super::{Policy, PolicyView};
 use arc_swap::{ArcSwap, ArcSwapOption};
-use quorumscale_state::{NodeId, State};
+use quorumscale_state::{NodeId, State, policy_names};
 use quorumscale_util::work::SlowLock;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// The product of the policy's size in bytes and the number of records to evaluate, above which an update may take too
@@ -155,10 +156,20 @@ impl CompiledPolicy {
     /// Returns the view for `state`, which may be older or newer than the cached state. The cost is proportional to the
     /// differences between the two.
     fn at(&self, state: &State) -> Arc<PolicyView> {
-        let users = self.state.differing_users(state).filter_map(|(old, new)| {
-            let user = new.map(PolicyUser::of);
-            let id = old.or(new)?.id;
-            (old.map(PolicyUser::of) != user).then_some((id, user))
+        let mut users: BTreeSet<_> =
+            self.state.differing_users(state).filter_map(|(old, new)| Some(old.or(new)?.id)).collect();
+        let mut services = self.state.differing_services(state);
+        for name in policy_names::differing(&self.state, state) {
+            let user = policy_names::bare(&name);
+            users.extend(self.view.classes.users.holders(user).chain(policy_names::bound_user(state, user)));
+            services.extend(
+                [&self.state, state].into_iter().filter_map(|it| policy_names::bound_service(it, &name)).cloned(),
+            );
+            services.extend(state.service(&name).map(|service| service.name.clone()));
+        }
+        let users = users.into_iter().filter_map(|id| {
+            let [old, new] = [&self.state, state].map(|state| Some(PolicyUser::of(state, state.user(id)?)));
+            (old != new).then_some((id, new))
         });
         let nodes = self.state.differing_nodes(state).filter_map(|(old, new)| Some(old.or(new)?.id));
         let nodes = nodes.chain(self.state.nodes_with_differing_lock_out(state));
@@ -166,7 +177,7 @@ impl CompiledPolicy {
             let node = state.node(id).filter(|node| is_subject(state, node));
             (id, node.map(|node| Device::of(state, node, &self.view.policy)))
         });
-        let services = self.state.differing_services(state).into_iter().map(|name| {
+        let services = services.into_iter().map(|name| {
             let service = state.service(&name).map(|service| PolicyService::of(state, service));
             (name, service)
         });

@@ -292,6 +292,7 @@ fn tailnet(capture: &Value) -> (Tailnet, Vec<String>, Vec<Vec<IpNet>>) {
             provider_id: String::new(),
             roles: roles(capture, &text(&user["name"])),
             groups: Vec::new(),
+            bindings: Default::default(),
         })
         .collect();
     let mapping = AddressMapping::of(topology);

@@ -22,6 +22,7 @@ fn policy_user(id: u64, name: &str) -> PolicyUser {
         provider_id: String::new(),
         roles: Vec::new(),
         groups: Vec::new(),
+        bindings: Default::default(),
     }
 }
 

@@ -88,7 +88,11 @@ mod language_tests;
 mod limit_tests;
 mod membership;
 mod mentions;
+#[cfg(test)]
+mod namesake_tests;
 mod network_options;
+#[cfg(test)]
+mod opening_tests;
 mod parse;
 mod peer_access;
 mod peer_visibility;
@@ -128,7 +132,7 @@ mod wire_ssh;
 pub use attr_config::{AttributeDenied, AttributeType};
 pub use attrs::{Attributes, DISABLE_HYBRID};
 pub use budget::{Budget, Cancellation};
-pub use check::Diagnosis;
+pub use check::{Diagnosis, namesake_warning};
 pub use compiled_policies::CompiledPolicies;
 pub use diagnostics::Diagnostic;
 pub use diff::{ClassDiff, ViewDiff};
@@ -142,7 +146,7 @@ pub use recording::{NO_RECORDER_MESSAGE, RECORDER_PORT, RecorderAction, RuleReco
 pub use source::SourceList;
 pub use ssh::{NO_RECORDER_URL, SshAnswer};
 pub use ssh_forwarding::Forwarding;
-pub use users::user_named;
+pub use users::{user_meant_by, user_named};
 pub use view::{PolicyView, RulesId, ViewerClass};
 pub use wire_filter::PacketFilter;
 
@@ -286,7 +290,7 @@ impl Policy {
     /// Rejects a policy that contains only whitespace and comments. [`Policy::parse`] treats it as allowing all
     /// traffic, but an empty file that replaces an active policy is most likely a mistake.
     pub fn refuse_empty(text: &str) -> Result<(), PolicyError> {
-        match hujson::Document::read(text)?.root {
+        match hujson::Document::read(&quorumscale_util::hujson::normalize(text))?.root {
             Some(_) => Ok(()),
             None => Err(PolicyError::new("the policy is empty; to allow all traffic, use {}".into())),
         }

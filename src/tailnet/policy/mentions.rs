@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 /// Returns each section that has a matching name or a host alias for one, with the line numbers. `matches` gets
 /// lowercase names, with and without their ports.
 pub fn mentions(text: &str, matches: &dyn Fn(&str) -> bool) -> Vec<(String, BTreeSet<usize>)> {
+    let text = &quorumscale_util::hujson::normalize(text);
     let Ok(Document { text, root: Some(root), .. }) = Document::read(text) else { return Vec::new() };
     let hosts = root.properties.iter().filter(|section| section.name.as_str().eq_ignore_ascii_case("hosts"));
     let hosts = hosts.filter_map(|section| section.value.as_object()).flat_map(|hosts| &hosts.properties);

@@ -221,13 +221,13 @@ impl Selectors {
 
     /// Returns the selectors that match a service by its name, tags or addresses.
     pub fn of_service(&self, service: &PolicyService) -> BitSet {
-        let name = self.numbers.get(&Selector::Service(service.name.clone()));
+        let names = service.aliases.iter().filter_map(|name| self.numbers.get(&Selector::Service(name.clone())));
         let tags = service.tags.iter().filter_map(|tag| self.by_tag.get(tag));
         let addresses = self.dynamic.iter().filter_map(|(number, selector)| match selector {
             Selector::In(range) if service.ips.iter().any(|ip| range.contains(*ip)) => Some(number),
             _ => None,
         });
-        name.into_iter().chain(tags).chain(addresses).copied().collect()
+        names.chain(tags).chain(addresses).copied().collect()
     }
 
     /// Assigns numbers to the selectors for the targets of `nodeAttrs`.

@@ -185,6 +185,7 @@ fn change_in_large_tailnet_affects_one_team() {
     };
     let service = |team: u64| PolicyService {
         name: name(&format!("svc:s{team}")),
+        aliases: vec![name(&format!("svc:s{team}"))],
         tags: BTreeSet::new(),
         ips: vec![ip(20_000 + team)],
         hosts: [NodeId(team + 1)].into(),

@@ -249,7 +249,10 @@ pub(super) fn needs_host_rule(rule: &CompiledRule, target: &Destination) -> bool
 
 /// Returns whether two versions of a service both exist and differ at most in their hosts.
 fn have_same_definition(old: Option<&CompiledService>, new: Option<&CompiledService>) -> bool {
-    old.zip(new).is_some_and(|(old, new)| old.service.tags == new.service.tags && old.service.ips == new.service.ips)
+    old.zip(new).is_some_and(|(old, new)| {
+        let (old, new) = (&old.service, &new.service);
+        (&old.aliases, &old.tags, &old.ips) == (&new.aliases, &new.tags, &new.ips)
+    })
 }
 
 /// Returns the hosts whose rules may differ between two versions of a service.

@@ -4,8 +4,9 @@ use super::Policy;
 use super::alias::autogroups_of;
 use super::posture::{MachineAttributes, Posture};
 use super::ranges::Range;
+use super::users::Bindings;
 use ipnet::IpNet;
-use quorumscale_state::{Node, NodeId, Owner, Service, ServiceName, State, Tag, User, UserId};
+use quorumscale_state::{Node, NodeId, Owner, Service, ServiceName, State, Tag, User, UserId, policy_names};
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::sync::Arc;
@@ -29,6 +30,7 @@ pub(super) struct PolicyUser {
     pub roles: Vec<String>,
     /// The groups at the identity provider.
     pub groups: Vec<String>,
+    pub bindings: Bindings,
 }
 
 /// A node.
@@ -53,6 +55,8 @@ pub(super) struct Device {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct PolicyService {
     pub name: ServiceName,
+    /// The names that mean this service in the policy. They differ from its own after a rename, or if it is a namesake.
+    pub aliases: Vec<ServiceName>,
     pub tags: BTreeSet<Tag>,
     pub ips: Vec<IpAddr>,
     /// The approved hosts, including those that are draining or offline.
@@ -68,7 +72,7 @@ impl Tailnet {
     /// Extracts the users, authorized nodes and services from a state.
     pub fn of(state: &State, policy: &Policy) -> Self {
         Self {
-            users: state.users().map(|user| PolicyUser::of(user)).collect(),
+            users: state.users().map(|user| PolicyUser::of(state, user)).collect(),
             devices: state
                 .nodes()
                 .filter(|node| is_subject(state, node))
@@ -109,7 +113,13 @@ impl Tailnet {
             return;
         }
         for (name, ips) in missing.into_iter().zip(self.unused_addresses()) {
-            self.services.push(PolicyService { name, tags: BTreeSet::new(), ips, hosts: BTreeSet::new() });
+            self.services.push(PolicyService {
+                aliases: vec![name.clone()],
+                name,
+                tags: BTreeSet::new(),
+                ips,
+                hosts: BTreeSet::new(),
+            });
         }
     }
 
@@ -140,6 +150,7 @@ impl PolicyService {
     pub fn of(state: &State, service: &Service) -> Self {
         Self {
             name: service.name.clone(),
+            aliases: policy_names::of_service(state, service),
             tags: service.spec.tags.iter().cloned().collect(),
             ips: service.addresses().collect(),
             hosts: state.service_hosts(&service.name).collect(),
@@ -148,7 +159,7 @@ impl PolicyService {
 }
 
 impl PolicyUser {
-    pub fn of(user: &User) -> Self {
+    pub fn of(state: &State, user: &User) -> Self {
         Self {
             id: user.id,
             name: user.name.clone(),
@@ -156,6 +167,7 @@ impl PolicyUser {
             provider_id: user.provider_id.clone(),
             roles: autogroups_of(user.access.role).into_iter().map(String::from).collect(),
             groups: user.access.groups.iter().cloned().collect(),
+            bindings: Bindings::of(state, user),
         }
     }
 }

@@ -32,7 +32,7 @@ fn owner_matches_admins_only() {
         let mut alice = User::clone(state.user(UserId(1)).expect("alice exists"));
         alice.access.role = role;
         let mut tailnet = Tailnet::of(&state, &policy);
-        tailnet.users[0] = PolicyUser::of(&alice);
+        tailnet.users[0] = PolicyUser::of(&state, &alice);
         let view = PolicyView::new(policy, tailnet);
         assert_eq!(view.reach_each_other(NodeId(1), NodeId(2)), expected, "{role:?} in {autogroup}");
     }

@@ -259,13 +259,13 @@ fn access_makes_peers_mutually_visible() {
     assert!(!sees(&state, 1, 3) && !sees(&state, 3, 2));
     let filter = policies.in_force(&state).packet_filter(state.node(NodeId(1)).expect("node exists"));
     assert_eq!(&*filter, "[]");
-    // Rules follow a user's name when the user is renamed.
+    // A rule stays with its user through a rename.
     let update = Command::RenameUser { id: UserId(3), name: "alice2".into() };
     run(&mut state, update);
     set(&mut state, r#"{"acls": [{"action": "accept", "src": ["alice2@"], "dst": ["bob@:22"]}]}"#);
     assert!(sees(&state, 3, 2) && !sees(&state, 1, 2));
     run(&mut state, Command::RenameUser { id: UserId(3), name: "carol".into() });
-    assert!(!sees(&state, 3, 2));
+    assert!(sees(&state, 3, 2));
 }
 
 #[test]

@@ -57,6 +57,11 @@ impl UserIndex {
         self.named.get(&text.to_ascii_lowercase()).is_some_and(|users| users.len() > 1)
     }
 
+    /// Returns the users that a name may refer to.
+    pub fn holders(&self, name: &str) -> impl Iterator<Item = UserId> {
+        self.named.get(&name.to_ascii_lowercase()).into_iter().flatten().copied()
+    }
+
     /// Resolves a name in a policy to a single user.
     pub fn resolve_name(&self, name: &str) -> Option<UserId> {
         let holders = self.named.get(&name.to_ascii_lowercase())?;
@@ -73,5 +78,9 @@ impl UserIndex {
 /// Returns the distinct lowercase names that can refer to a user.
 fn texts(user: &PolicyUser) -> BTreeSet<String> {
     let all = [&user.name, &user.email, &user.provider_id];
-    all.into_iter().filter(|text| !text.is_empty()).map(|text| text.to_ascii_lowercase()).collect()
+    all.into_iter()
+        .chain(&user.bindings.former)
+        .filter(|text| !text.is_empty())
+        .map(|text| text.to_ascii_lowercase())
+        .collect()
 }

@@ -1,6 +1,7 @@
 //! Resolves the user names in a policy.
 
 use super::tailnet::PolicyUser;
+use quorumscale_state::policy_names::{self, Match, bare};
 use quorumscale_state::{State, User};
 
 /// `alice@` or `alice@example.com`.
@@ -20,16 +21,23 @@ impl UserToken {
         Ok(Self(text.into()))
     }
 
-    /// Returns the users that the token [matches](Match) best. A trailing `@` is ignored.
+    /// Returns the users that the token [matches](Match) best, regardless of bindings. A trailing `@` is ignored.
     pub fn candidates<'s>(&'s self, state: &'s State) -> impl Iterator<Item = &'s User> + 's {
-        let text = self.0.strip_suffix('@').unwrap_or(&self.0);
         let users = state.users().map(AsRef::as_ref);
-        best_matches(users, |user: &User| Match::of(text, &user.name, &user.email, &user.provider_id)).into_iter()
+        best_matches(users, |user: &User| Match::of_user(bare(&self.0), user)).into_iter()
+    }
+
+    /// Returns the user that the name is bound to, or else the one that has the name.
+    pub fn resolve<'s>(&'s self, state: &'s State) -> Option<&'s User> {
+        match policy_names::bound_user(state, bare(&self.0)) {
+            Some(id) => state.user(id).map(AsRef::as_ref),
+            None => self.holder(state),
+        }
     }
 
     /// Returns the matching user, or `None` if there is no unique match. Guessing could give one user's access to
     /// another.
-    pub fn resolve<'s>(&'s self, state: &'s State) -> Option<&'s User> {
+    fn holder<'s>(&'s self, state: &'s State) -> Option<&'s User> {
         let mut candidates = self.candidates(state);
         let first = candidates.next();
         first.filter(|_| candidates.next().is_none())
@@ -37,7 +45,7 @@ impl UserToken {
 
     /// Like [`UserToken::resolve`], but searches `users`.
     pub fn find<'p>(&self, users: &'p [PolicyUser]) -> Option<&'p PolicyUser> {
-        find(self.0.strip_suffix('@').unwrap_or(&self.0), users)
+        find(bare(&self.0), users)
     }
 
     /// Returns the token as written in the policy.
@@ -46,44 +54,52 @@ impl UserToken {
     }
 }
 
-/// Returns the user that a policy means by a name, with or without its trailing `@`.
+/// Returns the user who has a name now, with or without its trailing `@`.
 pub fn user_named<'s>(state: &'s State, name: &str) -> Option<&'s User> {
+    state.user(UserToken(name.into()).holder(state)?.id).map(AsRef::as_ref)
+}
+
+/// Returns the user that the active policy means by a name, who may have another name by now.
+pub fn user_meant_by<'s>(state: &'s State, name: &str) -> Option<&'s User> {
     state.user(UserToken(name.into()).resolve(state)?.id).map(AsRef::as_ref)
 }
 
 /// Returns the user that `text` (without a trailing `@`) matches best, or `None` if there is a tie.
 pub(super) fn find<'p, P: std::borrow::Borrow<PolicyUser>>(text: &str, users: &'p [P]) -> Option<&'p PolicyUser> {
     let users = users.iter().map(std::borrow::Borrow::borrow);
-    match best_matches(users, |user: &PolicyUser| Match::of(text, &user.name, &user.email, &user.provider_id))[..] {
+    match best_matches(users, |user: &PolicyUser| user.rate(text))[..] {
         [only] => Some(only),
         _ => None,
     }
 }
 
-/// How a name in a policy matches a user, from weakest to strongest. Only the strongest matches count, so a login
-/// cannot create ambiguity for a name that an admin or a verified address has already given to someone else.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Match {
-    /// The name of a provider's user. A login stores a name with an `@` only if the provider vouches for it.
-    ProviderName,
-    ProviderEmail,
-    /// The name or address of a user that an admin created.
-    Local,
-    /// The issuer and subject.
-    Identity,
+/// The names for which bindings overrule a user's own. Most users have none.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct Bindings {
+    /// The names that the user no longer has.
+    pub former: Vec<String>,
+    /// The user's names that are bound to someone else.
+    foreign: Vec<String>,
 }
 
-impl Match {
-    fn of(text: &str, name: &str, email: &str, provider_id: &str) -> Option<Self> {
-        let is_email = !email.is_empty() && email.eq_ignore_ascii_case(text);
-        if provider_id.is_empty() {
-            (is_email || name == text).then_some(Self::Local)
-        } else if provider_id == text {
-            Some(Self::Identity)
-        } else if is_email {
-            Some(Self::ProviderEmail)
+impl Bindings {
+    pub fn of(state: &State, user: &User) -> Self {
+        Self {
+            former: policy_names::former_names(state, user).map(Into::into).collect(),
+            foreign: policy_names::foreign_names(state, user).map(Into::into).collect(),
+        }
+    }
+}
+
+impl PolicyUser {
+    fn rate(&self, text: &str) -> Option<Match> {
+        let is_same = |name: &String| name == text || text.contains('@') && name.eq_ignore_ascii_case(text);
+        if self.bindings.former.iter().any(is_same) {
+            Some(Match::Bound)
+        } else if self.bindings.foreign.iter().any(is_same) {
+            None
         } else {
-            (name == text).then_some(Self::ProviderName)
+            Match::of(text, &self.name, &self.email, &self.provider_id)
         }
     }
 }
@@ -105,7 +121,15 @@ mod tests {
     fn matched(text: &str, users: &[[&str; 3]]) -> Option<u64> {
         let policy_user = |(id, user): (u64, &[&str; 3])| {
             let [name, email, provider_id] = user.map(String::from);
-            PolicyUser { id: UserId(id), name, email, provider_id, roles: Vec::new(), groups: Vec::new() }
+            PolicyUser {
+                id: UserId(id),
+                name,
+                email,
+                provider_id,
+                roles: Vec::new(),
+                groups: Vec::new(),
+                bindings: Bindings::default(),
+            }
         };
         let policy_users: Vec<PolicyUser> = (0..).zip(users).map(policy_user).collect();
         find(text, &policy_users).map(|policy_user| policy_user.id.0)

@@ -173,6 +173,7 @@ fn policy_user(id: u64, email: &str) -> PolicyUser {
         provider_id: String::new(),
         roles: Vec::new(),
         groups: Vec::new(),
+        bindings: Default::default(),
     }
 }
 

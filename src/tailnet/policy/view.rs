@@ -299,7 +299,8 @@ impl PolicyView {
 
     /// Returns whether `autoApprovers` approves a node as a host of the service.
     pub fn approves_service_host(&self, service: &Service, node: &Node) -> bool {
-        let entries = self.policy.service_approvers(&service.name, &service.spec.tags);
+        let names = self.classes.services.get(&service.name).map_or(&[][..], |known| &known.service.aliases);
+        let entries = self.policy.service_approvers(names, &service.spec.tags);
         entries.flat_map(|(_, approvers)| approvers).any(|approver| approves_host(approver, node))
     }
 

@@ -171,13 +171,16 @@ impl State {
     }
 
     /// Returns true if a DNS record has this name or the name of its challenge record, or if a certificate for this
-    /// name could cover the server's.
+    /// name could cover the server's or a Funnel domain's.
     fn has_record_for(&self, name: &str) -> bool {
         let has_record = |name: &str| {
             [ClaimKind::Record, ClaimKind::Configured].iter().any(|kind| self.indexes.dns.has(*kind, name))
         };
         let covers_server = || self.server_names().iter().any(|host| host.within(name).is_some());
-        covers_server() || has_record(name) || has_record(&format!("_acme-challenge.{name}"))
+        covers_server()
+            || crate::funnel_domains::is_covered(self, name)
+            || has_record(name)
+            || has_record(&format!("_acme-challenge.{name}"))
     }
 }
 

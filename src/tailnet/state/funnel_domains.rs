@@ -70,6 +70,27 @@ pub(crate) fn check_outside(name: &str, domain: &str) -> Result<(), Refused> {
     }
 }
 
+/// Refuses a command that puts a Funnel domain in the tailnet's own domain, by changing either.
+pub(crate) fn check(txn: &Transaction) -> Result<(), Refused> {
+    if !txn.has_current_rules() || txn.tables.funnel_domains.is_empty() || txn.base_domain().is_empty() {
+        return Ok(());
+    }
+    let has_moved = txn.touched().settings && txn.before().base_domain() != txn.base_domain();
+    let names: Vec<_> = if has_moved {
+        all(txn).map(|(name, _)| name.clone()).collect()
+    } else {
+        txn.written_keys::<FunnelDomains>().collect()
+    };
+    let is_new = |name: &&String| has_moved || txn.record_before::<FunnelDomains>(name).is_none();
+    names.iter().filter(is_new).try_for_each(|name| check_outside(name, txn.base_domain()))
+}
+
+/// Returns true if a certificate for a name, or its wildcard, could cover a Funnel domain. An earlier release allowed
+/// such domains.
+pub(crate) fn is_covered(state: &State, name: &str) -> bool {
+    state.has_current_rules() && all(state).any(|(domain, _)| check_outside(domain, name).is_err())
+}
+
 /// Returns the domains that a node serves.
 pub fn of_node(state: &State, node: NodeId) -> impl Iterator<Item = &String> {
     let serves = move |host: &DomainHost| host.node == node && host.resolve(state).is_some();

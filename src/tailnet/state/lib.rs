@@ -51,6 +51,7 @@ pub mod outbox;
 mod outcome;
 pub mod people;
 mod policy;
+pub mod policy_names;
 pub mod previous_release;
 mod refusal;
 mod replica;

@@ -34,6 +34,9 @@ pub(crate) fn convert(txn: &mut Transaction, from: u32) {
         suspension::begin_handover(txn);
         split_dns_row(txn);
         end_sessions_without_issuer(txn);
+        crate::policy_names::follow::convert(txn);
+        crate::sharing::scope::convert(txn);
+        tailnets::login_names::convert(txn);
         convert_hosted(txn);
     }
 }

@@ -44,6 +44,11 @@ impl State {
     }
 }
 
+/// Prepares a policy's text for the state machine's own scanners.
+pub(crate) fn readable<'t>(state: &State, text: &'t str) -> std::borrow::Cow<'t, str> {
+    if state.has_current_rules() { quorumscale_util::hujson::normalize(text) } else { text.into() }
+}
+
 /// The maximum number of earlier policies, enough for more than a year of weekly changes.
 const MAX_KEPT: usize = 100;
 /// The maximum total size of earlier policies, which are part of every snapshot.

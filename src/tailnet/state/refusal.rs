@@ -71,6 +71,8 @@ pub enum Missing {
     Invitation,
     #[error("no log stream is configured")]
     LogStream,
+    #[error("{0:?} has no such namesake: see \"quorumscale policy namesakes\"")]
+    Namesake(String),
     #[error("{0} is not a reservation: see \"quorumscale addresses list\"")]
     Reservation(IpNet),
     #[error("share {0} not found: see \"quorumscale shares list\"")]
@@ -164,6 +166,8 @@ pub enum NodeConflict {
     ReservedName(String),
     #[error("the name {0:?} belonged to a tagged node: choose another name, or ask an admin to assign it")]
     WithheldName(String),
+    #[error("others still use the name {0:?} for its former holder: choose another name, or ask an admin to assign it")]
+    TrustedName(String),
     #[error("a node cannot be named {name:?}, because {claim}: choose another name, or remove the record")]
     ClaimedName { name: String, claim: String },
     #[error("{address} {problem}")]
@@ -303,6 +307,8 @@ pub enum UserConflict {
     LosesRules { lost: String, kept: String },
     #[error("a policy cannot refer to {0:?}: choose a name without colons, commas or asterisks")]
     UnusableInPolicy(String),
+    #[error("{0:?} in the policy refers to another user: rename without updating the policy, which keeps the rules")]
+    BoundInPolicy(String),
     #[error("the identity provider would replace the name {0}: choose a plain name, or change the address there")]
     NameFromProvider(String),
     #[error("{0} is both the old and the new issuer: change oidc.issuer first, or name another one")]
@@ -340,6 +346,8 @@ pub enum TailnetConflict {
     DomainTaken(String),
     #[error("a tailnet named {0} already exists: choose another name")]
     NameTaken(String),
+    #[error("{0} is the former name of another tailnet, whose machines still log in with it: choose another name")]
+    FormerName(String),
     #[error("this node key is registered in another tailnet: run \"tailscale login\" to get a new one")]
     NodeKeyTaken,
     #[error("the default tailnet cannot be changed or deleted: name another tailnet")]

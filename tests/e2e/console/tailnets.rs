@@ -146,6 +146,7 @@ async fn admins_share_a_machine() {
     let sender = signed_in(&cluster, 1, "admin").await;
     open_page(&sender, "#/machines").await;
     sender.choose("Actions for server", "Share").await;
+    sender.fill("dialog [name=ports]", "443").await;
     sender.press("Create link").await;
     sender.shows("Send this link", PAGE_TIMEOUT).await;
     let link = sender.run("return document.querySelector('dialog code').textContent").await;

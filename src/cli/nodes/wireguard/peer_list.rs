@@ -31,10 +31,11 @@ pub(super) enum FieldError {
 
 /// Parses JSON, with or without comments, or YAML.
 pub(super) fn parse(text: &str) -> Result<Value, ListError> {
-    let json_error = match jsonc_parser::parse_to_serde_value(text, &Default::default()) {
-        Ok(document) => return Ok(document),
-        Err(error) => error,
-    };
+    let json_error =
+        match jsonc_parser::parse_to_serde_value(&quorumscale_util::hujson::normalize(text), &Default::default()) {
+            Ok(document) => return Ok(document),
+            Err(error) => error,
+        };
     // Without strict booleans, Norway's country code would be false.
     let options = serde_saphyr::options! { strict_booleans: true, with_snippet: false, emit_comments: false };
     serde_saphyr::from_str_with_options(text, options).map_err(|error| match error.location() {

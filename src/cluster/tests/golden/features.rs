@@ -168,9 +168,34 @@ pub(super) fn proposals(state: &State) -> Vec<Proposal> {
     };
     let people = super::people::edits(state).into_iter().map(|edit| feature(Command::People(edit)));
     (1..)
-        .zip(people.chain(super::people::identities(state, key)).chain(tailnets(state, session.node)).chain(commands))
+        .zip(
+            people
+                .chain(super::people::identities(state, key))
+                .chain(tailnets(state, session.node))
+                .chain(commands)
+                .chain(rebinding()),
+        )
         .map(proposal)
         .collect()
+}
+
+/// Re-creates a service that the policy names, and gives it the rules of the first.
+fn rebinding() -> [Envelope; 5] {
+    use quorumscale_state::{ServiceEdit, ServicePrecondition::Any};
+    let name = || "svc:reused".parse().unwrap();
+    let (addresses, spec) = Default::default();
+    let create = Command::EditServices {
+        edit: ServiceEdit::Put { name: name(), rename_to: None, addresses, spec, expect: Any },
+    };
+    let text = r#"{"grants": [{"src": ["*"], "dst": ["svc:reused"], "ip": ["443"]}]}"#.into();
+    [
+        Command::PutPolicy { text, author: "admin".into(), expected_version: None, restores: None },
+        create.clone(),
+        Command::EditServices { edit: ServiceEdit::Delete { name: name(), expect: Any } },
+        create,
+        Command::RebindName(quorumscale_state::policy_names::Rebind { name: "svc:reused".into(), user: None }),
+    ]
+    .map(Into::into)
 }
 
 /// Returns the life of a hosted tailnet, which receives a share of `node`.

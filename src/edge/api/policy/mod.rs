@@ -3,6 +3,7 @@
 pub mod explain;
 pub mod groups;
 pub mod history;
+pub mod namesakes;
 pub mod recording;
 
 use crate::Options;

@@ -88,6 +88,7 @@ impl Renderer {
         let state::Service { name, spec, created, .. } = service;
         let hosts = view.service_host_statuses(service).into_iter().map(|host| self.host(view, service, host, counts));
         Service {
+            warnings: quorumscale_admin::policy::namesakes::of_service(view, service.name.as_str()),
             addresses: service.addresses().map(|address| address.to_string()).collect(),
             annotations: spec.annotations.clone(),
             comment: spec.comment.clone(),

@@ -43,6 +43,9 @@ pub struct Service {
     pub ports: Vec<String>,
     pub setup: ServiceSetup,
     pub tags: Vec<String>,
+    /// Not empty if the policy's rules for the service's name belong to another service.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
 }
 
 /// Examples that put a service to use.

@@ -91,7 +91,7 @@ fn network_admins_change_only_the_network() {
     ids.sort_unstable();
     let expected = "addDnsRecord addNameserver approveRoutes approveServiceHost changeGroup changeSettings \
                     createService deleteGroup deleteService \
-                    rebalanceService rejectRoutes rejectServiceHost releaseAddresses removeDnsRecords \
+                    rebalanceService rebindName rejectRoutes rejectServiceHost releaseAddresses removeDnsRecords \
                     removeNameservers reserveAddresses resetServiceHost rollBackPolicy setApprovedRoutes \
                     setBaseDomain setNodeAddresses setPolicy updateService";
     assert_eq!(ids.join(" "), expected);

@@ -54,11 +54,19 @@ pub fn operations() -> Vec<Operation> {
 #[derive(JsonSchema, Serialize)]
 struct UserAnswer {
     user: types::User,
+    /// Not empty if the policy's rules for the user's new name belong to another user.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    warnings: Vec<String>,
 }
 
 impl UserAnswer {
     fn of(user: User) -> Json<Self> {
-        Json(Self { user: render::user(&user) })
+        Json(Self { user: render::user(&user), warnings: Vec::new() })
+    }
+
+    fn named(options: &Options, user: User) -> Json<Self> {
+        let warnings = quorumscale_admin::policy::namesakes::of_user(&options.cluster.view(), user.id);
+        Json(Self { user: render::user(&user), warnings })
     }
 }
 
@@ -106,7 +114,9 @@ async fn create(
     Body(body): Body<CreateUser>,
 ) -> Result<Json<UserAnswer>, OperationError> {
     let CreateUser { name, display_name, email, picture_url: profile_pic_url } = body;
-    users::create(&options, ctx, NewUser { name, display_name, email, profile_pic_url }).await.map(UserAnswer::of)
+    users::create(&options, ctx, NewUser { name, display_name, email, profile_pic_url })
+        .await
+        .map(|user| UserAnswer::named(&options, user))
 }
 
 #[derive(Default, Deserialize, JsonSchema)]
@@ -128,7 +138,7 @@ async fn rename(
         true => users::rename_with_policy(&options, &principal, ctx, user, name).await,
         false => users::rename(&options, ctx, user, name).await,
     };
-    renamed.map(UserAnswer::of)
+    renamed.map(|user| UserAnswer::named(&options, user))
 }
 
 async fn disable(

@@ -164,7 +164,7 @@ impl Hints {
     /// Returns the tailnet in which a new login starts.
     fn suggestion(&self, view: &State) -> TailnetId {
         let names = [self.required(), self.address.as_deref(), self.tailnet.as_deref()];
-        let named = names.into_iter().flatten().find_map(|name| view.find_tailnet(name));
+        let named = names.into_iter().flatten().find_map(|name| view.find_for_login(name));
         named.or_else(|| self.previous(view)).unwrap_or(TailnetId::DEFAULT)
     }
 
@@ -184,10 +184,10 @@ impl Hints {
         self.policy_violation(view, tailnet).or_else(|| self.wrong_address(view, tailnet))
     }
 
-    /// The address of a renamed tailnet keeps working for any client that identifies the tailnet in another way.
+    /// An unknown address keeps working for any client that identifies its tailnet in another way.
     fn wrong_address(&self, view: &State, tailnet: Option<TailnetId>) -> Option<String> {
         let name = self.address.as_deref().filter(|_| !self.is_registered(view))?;
-        let problem = match (view.find_tailnet(name), tailnet) {
+        let problem = match (view.find_for_login(name), tailnet) {
             (None, None) if self.previous(view).is_none() => "this server doesn't have it",
             (Some(named), Some(id)) if named != id && self.auth.is_some() => "the auth key is for another one",
             _ => return None,
@@ -204,7 +204,7 @@ impl Hints {
     /// Returns the refusal if the client's system policy doesn't allow its tailnet. Clients don't check this.
     fn policy_violation(&self, view: &State, tailnet: Option<TailnetId>) -> Option<String> {
         let name = self.required()?;
-        let problem = match view.find_tailnet(name) {
+        let problem = match view.find_for_login(name) {
             // Such a value had no effect while the cluster had only one tailnet.
             None if self.is_registered(view) => return None,
             None => "this server doesn't have it",

@@ -102,7 +102,7 @@ fn check(view: &State, source: &Node, guest: &Guest, traffic: &Traffic) -> Vec<F
         Some(Reason::Rule) => Stage::Policy.passed("The other tailnet's policy allows the traffic."),
         None => denied(
             format!("{to} is shared with {from}, but not for this port."),
-            "Ask the other tailnet's admin to allow it in their policy, or for a new share if this one is limited to other ports.",
+            "Ask the other tailnet's admin for a share with this port, or to allow it in their policy if the share has no ports.",
         ),
     };
     vec![Stage::Access.passed("Both nodes have access to their tailnets."), online, policy]

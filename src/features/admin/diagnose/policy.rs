@@ -6,7 +6,7 @@ use super::question::{Question, Traffic};
 use super::types::{Finding, FindingCode, FindingStatus, Stage};
 use quorumscale_policy::explain::{AccessVerdict, ExplainError, NearMiss, Place};
 use quorumscale_policy::{Budget, Connection, Receiver};
-use quorumscale_state::Node;
+use quorumscale_state::{Node, Owner, policy_names};
 
 pub fn check(context: &Context, question: &Question, destination: &Destination, budget: &Budget) -> Vec<Finding> {
     let receiver = match &destination.way {
@@ -31,7 +31,23 @@ pub fn check(context: &Context, question: &Question, destination: &Destination, 
         }
         _ => None,
     };
-    [Some(packets), session].into_iter().flatten().collect()
+    let is_denied = |it: &Finding| it.status == FindingStatus::Failed;
+    let findings = [Some(packets), session].into_iter().flatten();
+    findings.map(|it| if is_denied(&it) { blame_namesake(context, destination, it) } else { it }).collect()
+}
+
+/// Points out that one end has a name whose rules belong to another user or service.
+fn blame_namesake(context: &Context, destination: &Destination, finding: Finding) -> Finding {
+    let is_end = |it: &policy_names::Namesake| match (&destination.way, it.user.map(Owner::User)) {
+        (_, Some(owner)) if context.source.owner == owner => true,
+        (Way::Node(node), Some(owner)) => node.owner == owner,
+        (Way::Service { service, .. }, None) => service.name.as_str() == it.name,
+        _ => false,
+    };
+    match policy_names::namesakes(context.view).into_iter().find(is_end).filter(|_| context.member.is_none()) {
+        Some(it) => finding.with_fix(format!("Check the names: {}.", quorumscale_policy::namesake_warning(&it))),
+        None => finding,
+    }
 }
 
 fn packets(

@@ -12,6 +12,7 @@ pub fn grant(policy: &str, targets: &[String]) -> Result<Option<String>, Operati
     }
     // Without `acls` and `grants`, a policy allows all traffic, as does a missing policy.
     let policy = if policy.trim().is_empty() { "{\n}\n" } else { policy };
+    let policy = &*quorumscale_util::hujson::normalize(policy);
     let unsupported =
         || OperationError::conflict("cannot edit this policy: add the funnel attribute to nodeAttrs yourself");
     let parsed = parse_to_ast(policy, &CollectOptions::default(), &ParseOptions::default());

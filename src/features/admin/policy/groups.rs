@@ -9,7 +9,7 @@ use crate::error::OperationError;
 use jsonc_parser::cst::{CstArray, CstRootNode};
 use quorumscale_cluster::WriteContext;
 use quorumscale_config::key;
-use quorumscale_policy::user_named;
+use quorumscale_policy::{user_meant_by, user_named};
 use quorumscale_state::people::{access, directory};
 use quorumscale_state::{State as View, User};
 use schemars::JsonSchema;
@@ -29,7 +29,7 @@ pub struct Group {
     pub in_policy: bool,
     /// The members' names by user ID.
     pub members: BTreeMap<String, String>,
-    /// The names in the policy that match no user yet.
+    /// The names in the policy that match no user.
     pub unmatched: Vec<String>,
 }
 
@@ -56,7 +56,7 @@ pub fn all(options: &Options, view: &View) -> Groups {
     let groups = members.into_iter().map(|(name, members)| Group {
         name: name.clone(),
         in_policy: policy.defines_group(name),
-        unmatched: policy.listed_in(name).filter(|it| user_named(view, it).is_none()).map(Into::into).collect(),
+        unmatched: policy.listed_in(name).filter(|it| user_meant_by(view, it).is_none()).map(Into::into).collect(),
         members,
     });
     Groups { groups: groups.collect() }
@@ -119,7 +119,7 @@ fn check_deletion(options: &Options, view: &View, name: &str) -> Result<(), Oper
 /// Returns the text of a policy version with the group changed.
 fn rewrite(view: &View, version: u64, name: &str, change: Option<&GroupChange>) -> Result<String, OperationError> {
     let text = view.policy_of_version(version).map_or("", |policy| &policy.text);
-    let root = CstRootNode::parse(text, &Default::default());
+    let root = CstRootNode::parse(&quorumscale_util::hujson::normalize(text), &Default::default());
     let root = root.map_err(|_| OperationError::conflict("cannot edit this policy: change its groups in the text"))?;
     let sections = root.object_value_or_set();
     let mut names = sections.properties().into_iter().filter_map(|it| it.name()?.decoded_value().ok());
@@ -148,27 +148,49 @@ fn rewrite(view: &View, version: u64, name: &str, change: Option<&GroupChange>) 
 impl GroupChange {
     fn apply(&self, view: &View, group: &str, list: &CstArray) -> Result<(), OperationError> {
         // One user can be listed under several names.
-        let canonical = |text: &str| user_named(view, text).map_or(text.into(), |user| entry_for(view, user));
-        let (removed, mut listed) = (BTreeSet::from_iter(self.remove.iter().map(|it| canonical(it))), BTreeSet::new());
-        for element in list.elements() {
-            let entry = canonical(&element.as_string_lit().and_then(|it| it.decoded_value().ok()).unwrap_or_default());
+        let member = |user: Option<&User>, text: &str| user.map_or(text.into(), |user| format!("ID {}", user.id));
+        let entries: Vec<_> = list
+            .elements()
+            .into_iter()
+            .map(|it| (it.as_string_lit().and_then(|it| it.decoded_value().ok()).unwrap_or_default(), it))
+            .collect();
+        let mut listed: BTreeSet<String> =
+            entries.iter().map(|(text, _)| member(user_meant_by(view, text), text)).collect();
+        let mut removed = BTreeSet::new();
+        for text in &self.remove {
+            // An entry that is given as the policy spells it can mean someone other than the name's holder.
+            let is_entry = entries.iter().any(|(entry, _)| entry == text);
+            let user = if is_entry { user_meant_by(view, text) } else { user_named(view, text) };
+            if !listed.contains(&member(user, text)) {
+                let entry = user.and_then(|user| entry_for(view, user)).unwrap_or_else(|| text.clone());
+                return Err(OperationError::conflict(format!(
+                    "{group} does not list {entry:?}: see \"quorumscale groups list\", or \"access list\" for temporary members"
+                )));
+            }
+            removed.insert(member(user, text));
+        }
+        for (text, element) in entries {
+            let entry = member(user_meant_by(view, &text), &text);
             if removed.contains(&entry) {
                 element.remove();
             }
-            listed.insert(entry);
-        }
-        if let Some(entry) = removed.difference(&listed).next() {
-            return Err(OperationError::conflict(format!(
-                "{group} does not list {entry:?}: see \"quorumscale groups list\", or \"access list\" for temporary members"
-            )));
         }
         for text in &self.add {
             let unknown = || {
                 OperationError::not_found(format!("no single user is named {text:?}: see \"quorumscale users list\""))
             };
-            let future = quorumscale_accounts::mail::is_address(text).then(|| text.clone());
-            let entry = user_named(view, text).map(|user| entry_for(view, user)).or(future).ok_or_else(unknown)?;
-            if listed.insert(entry.clone()) {
+            let is_bound = || {
+                OperationError::conflict(format!(
+                    "{text:?} refers to another user in the policy: see \"quorumscale policy namesakes\""
+                ))
+            };
+            let user = user_named(view, text);
+            let entry = match user {
+                Some(user) => entry_for(view, user).ok_or_else(is_bound)?,
+                None if user_meant_by(view, text).is_some() => return Err(is_bound()),
+                None => quorumscale_accounts::mail::is_address(text).then(|| text.clone()).ok_or_else(unknown)?,
+            };
+            if listed.insert(member(user, text)) {
                 list.append(entry.into());
             }
         }
@@ -177,13 +199,13 @@ impl GroupChange {
 }
 
 /// Returns a name that means only this user in a policy.
-fn entry_for(view: &View, user: &User) -> String {
-    let is_unique = |name: &&String| user_named(view, name).is_some_and(|found| found.id == user.id);
+fn entry_for(view: &View, user: &User) -> Option<String> {
+    let is_unique = |name: &&String| user_meant_by(view, name).is_some_and(|found| found.id == user.id);
     // At a provider, someone else can choose the same name later.
     let name = [&user.email]
         .into_iter()
         .chain(user.provider_id.is_empty().then_some(&user.name))
-        .find(is_unique)
-        .unwrap_or(&user.provider_id);
-    if name.contains('@') { name.clone() } else { format!("{name}@") }
+        .chain([&user.provider_id])
+        .find(is_unique)?;
+    Some(if name.contains('@') { name.clone() } else { format!("{name}@") })
 }

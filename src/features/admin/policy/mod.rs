@@ -1,6 +1,7 @@
 //! Sets the policy, or restores an earlier version.
 
 pub mod groups;
+pub mod namesakes;
 mod retry;
 pub mod validation;
 pub mod workers;

@@ -74,7 +74,7 @@ pub fn compare(before: &str, after: &str, state: &State) -> Result<Comparison, P
 /// Like [`compare`], with the caller's budget.
 pub fn compare_within(before: &str, after: &str, state: &State, budget: &Budget) -> Result<Comparison, PolicyError> {
     let policies = [&Policy::parse_submitted(before, state)?, &Policy::parse_submitted(after, state)?];
-    let mut comparison = compare_policies(policies, state, budget).unwrap_or_default();
+    let mut comparison = compare_policies(policies, [before, after], state, budget).unwrap_or_default();
     // Access from outside the tailnet comes first, so that it is never left out.
     let (shared, is_complete) = super::sharing::comparison::changes(policies, state);
     comparison.changes.splice(..0, shared);
@@ -83,18 +83,25 @@ pub fn compare_within(before: &str, after: &str, state: &State, budget: &Budget)
     Ok(comparison)
 }
 
-fn compare_policies(policies: [&Policy; 2], state: &State, budget: &Budget) -> Result<Comparison, OverBudget> {
+fn compare_policies(
+    policies: [&Policy; 2],
+    texts: [&str; 2],
+    state: &State,
+    budget: &Budget,
+) -> Result<Comparison, OverBudget> {
     let tags: BTreeSet<_> = policies.iter().flat_map(|policy| policy.tag_owners.keys()).collect();
     let services: BTreeSet<_> = policies.into_iter().flat_map(named_services).collect();
     // Placeholders reveal changes for users and tags that have no node yet, and for services that don't exist yet.
-    let [before, after] = policies.map(|policy| {
-        let mut tailnet = Tailnet::of(state, policy).with_placeholders(tags.iter().copied());
+    let [before, after] = [0, 1].map(|side| {
+        let state = &quorumscale_state::policy_names::for_text(state, texts[side]);
+        let mut tailnet = Tailnet::of(state, policies[side]).with_placeholders(tags.iter().copied());
         tailnet.add_placeholder_services(services.iter().copied());
         tailnet
     });
     let users = membership::index(&before.users);
+    let rebound = (before.users != after.users).then(|| membership::index(&after.users));
     let old = Classes::retained(budget, policies[0], &users, before)?;
-    let new = Classes::retained(budget, policies[1], &users, after)?;
+    let new = Classes::retained(budget, policies[1], rebound.as_ref().unwrap_or(&users), after)?;
     let endpoints = Endpoints::of(&old, &new, budget)?;
     let mut found = Blocks::default();
     let is_complete = found.collect(&endpoints, &mut Permits::new(&endpoints, [&old, &new], budget)?).is_ok();

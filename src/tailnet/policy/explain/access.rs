@@ -152,7 +152,7 @@ pub(super) fn evaluate(
     if explainer.policy.rules.is_none() {
         notes.push("the policy has neither \"acls\" nor \"grants\", so all traffic is allowed".into());
     }
-    let locations = RuleLocations::of(explainer.text);
+    let locations = RuleLocations::of(&explainer.text);
     let by_rule = select(|outcome| outcome.passes_filter && outcome.is_allowed());
     let rule_matches = matching_rules(explainer, &locations, &classes, &by_rule)?;
     let rule_names = rule_matches.iter().map(|found| found.rule.name.as_str()).collect();

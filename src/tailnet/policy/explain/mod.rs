@@ -138,6 +138,7 @@ pub fn explain_within(
     question: &Question,
     budget: &Budget,
 ) -> Result<Explanation, ExplainError> {
+    let state = &*quorumscale_state::policy_names::for_text(state, text);
     let mut explainer = Explainer::new(text, state, budget)?;
     let explanation = match question {
         Question::Access { source, destination, protocol } => {
@@ -158,7 +159,7 @@ pub fn explain_within(
 
 /// The policy and tailnet that a query is evaluated against.
 struct Explainer<'e> {
-    text: &'e str,
+    text: std::borrow::Cow<'e, str>,
     policy: Arc<Policy>,
     state: &'e State,
     tailnet: Tailnet,
@@ -178,7 +179,15 @@ impl<'e> Explainer<'e> {
         let policy = Arc::new(Policy::parse_submitted(text, state)?);
         let tailnet = Tailnet::of(state, &policy);
         let users = membership::index(&tailnet.users);
-        Ok(Self { text, users, policy, state, tailnet, service: None, budget })
+        Ok(Self {
+            text: quorumscale_util::hujson::normalize(text),
+            users,
+            policy,
+            state,
+            tailnet,
+            service: None,
+            budget,
+        })
     }
 
     /// Applies the whole policy to some nodes.

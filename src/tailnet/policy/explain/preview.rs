@@ -14,7 +14,7 @@ use super::super::{Policy, parse};
 use super::ExplainError;
 use super::rule_location::RuleLocations;
 use super::subject::{find_user, unknown_user};
-use quorumscale_state::{Owner, ServiceName, State};
+use quorumscale_state::{Owner, ServiceName, State, policy_names};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::net::{IpAddr, SocketAddr};
@@ -60,6 +60,7 @@ pub fn preview(
     subject: &PreviewSubject,
     budget: &Budget,
 ) -> Result<Vec<PreviewMatch>, ExplainError> {
+    let state = &*policy_names::for_text(state, text);
     let policy = Policy::parse_submitted(text, state)?;
     let service = match subject {
         PreviewSubject::User(_) => None,
@@ -84,13 +85,16 @@ pub fn preview(
         let (users, ports) = (vec!["*".into()], vec!["*:*".into()]);
         return Ok(vec![PreviewMatch { users, ports, line_number: 0, postures: Vec::new() }]);
     };
-    let users = membership::index(&state.users().map(|user| PolicyUser::of(user)).collect::<Vec<_>>());
+    let users = membership::index(&state.users().map(|user| PolicyUser::of(state, user)).collect::<Vec<_>>());
     let named = rules.iter().flat_map(aliases).filter(|alias| alias.net().is_none()).cloned();
     let membership = Membership::new(named, &policy.names, &users);
     let selectors = owner.as_ref().map(|owner| membership.of_owner(owner)).unwrap_or_default();
     let is_personal = matches!(owner, Some(Owner::User(_)));
+    let service =
+        service.map(|name| record.map_or_else(|| vec![name.clone()], |it| policy_names::of_service(state, it)));
     let endpoint = Endpoint { membership, selectors, is_personal, service, ips, budget };
 
+    let text = &quorumscale_util::hujson::normalize(text);
     let locations = RuleLocations::of(text);
     let mut matches = Vec::new();
     for rule in rules.iter().filter(|rule| !rule.access.is_empty() && !rule.is_recorder_access()) {
@@ -119,7 +123,8 @@ struct Endpoint<'e> {
     selectors: BitSet,
     /// Whether the owner is a user.
     is_personal: bool,
-    service: Option<&'e ServiceName>,
+    /// The names that mean the service in the policy.
+    service: Option<Vec<ServiceName>>,
     ips: Vec<IpAddr>,
     budget: &'e Budget,
 }
@@ -153,7 +158,7 @@ impl Endpoint<'_> {
         let has_address = |alias: &Alias| alias.net().is_some_and(|net| self.ips.iter().any(|ip| net.contains(ip)));
         Ok(match alias {
             Alias::Any | Alias::DangerAll => true,
-            Alias::Service(name) => self.service == Some(name),
+            Alias::Service(name) => self.service.as_ref().is_some_and(|names| names.contains(name)),
             Alias::Tagged if self.service.is_some() => false,
             Alias::Internet => self.ips.iter().any(|ip| INTERNET.iter().any(|range| range.contains(*ip))),
             alias => alias.members().iter().any(has_address) || self.membership.includes(alias)(&self.selectors),

@@ -72,7 +72,7 @@ pub(super) fn explain(explainer: &Explainer, prefix: &str, node: &str) -> Result
     let state = explainer.state;
     let node = find_node(state, node)
         .ok_or_else(|| ExplainError::Question(format!("no node has the name or ID {node:?}; see \"nodes list\"")))?;
-    let locations = RuleLocations::of(explainer.text);
+    let locations = RuleLocations::of(&explainer.text);
     let policy = &explainer.policy;
     // A connector's approvers are a superset of those for any other node.
     let aliases = policy.approvers_of(net, true).into_iter().map(Approver::alias);

@@ -44,7 +44,7 @@ pub(super) fn explain(explainer: &mut Explainer, name: &str, node: &str) -> Resu
     let node = find_node(state, node)
         .ok_or_else(|| ExplainError::Question(format!("no node has the name or ID {node:?}; see \"nodes list\"")))?;
     let service = explainer.select_service(name);
-    let locations = RuleLocations::of(explainer.text);
+    let locations = RuleLocations::of(&explainer.text);
     let approvers = approvers(explainer, &locations, &service, node)?;
     let devices = explainer.tailnet.devices.iter().cloned().chain([placeholder_host()]).collect::<Vec<_>>();
     let addresses: Vec<IpNet> = service.ips.iter().map(|ip| IpNet::from(*ip)).collect();
@@ -116,6 +116,9 @@ impl Explainer<'_> {
         if self.state.service(name).is_none() {
             return Some(format!("{name} does not exist, so it was evaluated without tags; see \"services create\""));
         }
+        if let Some(namesake) = quorumscale_state::policy_names::namesake(self.state, name.as_str()) {
+            return Some(crate::namesake_warning(&namesake));
+        }
         let is_unserved = self.state.service_targets(name).next().is_none();
         is_unserved.then(|| format!("no host currently serves {name}; see \"services get {name}\""))
     }
@@ -128,7 +131,7 @@ fn approvers(
     node: &Node,
 ) -> Result<Vec<RouteApprover>, OverBudget> {
     let mut found = Vec::new();
-    for (key, approvers) in explainer.policy.service_approvers(&service.name, &service.tags) {
+    for (key, approvers) in explainer.policy.service_approvers(&service.aliases, &service.tags) {
         explainer.budget.spend(explainer.text.len() / 16)?;
         let path = ["autoApprovers", "services", key];
         let place = locations.path(&path);

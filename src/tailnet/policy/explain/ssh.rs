@@ -73,6 +73,7 @@ pub struct SshRuleText {
 impl SshRuleText {
     /// Returns the first `count` SSH rules of a valid policy.
     pub fn list(text: &str, count: usize) -> Vec<Self> {
+        let text = &quorumscale_util::hujson::normalize(text);
         let locations = RuleLocations::of(text);
         let rule = |number| {
             let [sources, destinations, users] =
@@ -99,7 +100,7 @@ pub(super) fn explain(explainer: &Explainer, source: &str, destination: &str) ->
     }
     let devices = explainer.devices_of(&[&sources, &destinations])?;
     let classes = explainer.apply_full_policy(&devices)?;
-    let evaluator = SshEvaluator { explainer, locations: RuleLocations::of(explainer.text), user };
+    let evaluator = SshEvaluator { explainer, locations: RuleLocations::of(&explainer.text), user };
     let mut sessions = evaluator.sessions(&classes, &sources, &destinations)?;
     notes.extend(apply_exceptions(explainer, &devices, &mut sessions)?);
     notes.extend(evaluator.apply_recording(&mut sessions)?);

@@ -7,7 +7,7 @@ use super::super::ranges::Range;
 use super::super::tailnet::Device;
 use super::super::users::UserToken;
 use super::{ExplainError, Explainer, MAX_NEAR_MISSES, few};
-use quorumscale_state::{Node, NodeAccess, NodeId, Owner, State, User, UserId};
+use quorumscale_state::{Node, NodeAccess, NodeId, Owner, State, User, UserId, policy_names};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
@@ -66,6 +66,15 @@ impl Explainer<'_> {
     /// Resolves a node's name, ID or address, a user, or a policy alias. Users and tags that have no nodes get a
     /// placeholder. Nodes without access are omitted, with a note.
     pub fn subjects(&self, text: &str, notes: &mut Vec<String>) -> Result<Vec<Subject>, ExplainError> {
+        let subjects = self.resolve(text, notes)?;
+        let is_asked = |user| subjects.iter().filter_map(|it| it.device.as_ref()).any(|it| it.user() == Some(user));
+        let namesakes = policy_names::namesakes(self.state).into_iter().filter(|it| it.user.is_some_and(is_asked));
+        let warnings = namesakes.take(MAX_NEAR_MISSES).map(|it| crate::namesake_warning(&it));
+        notes.extend(warnings.filter(|note| !notes.contains(note)).collect::<Vec<_>>());
+        Ok(subjects)
+    }
+
+    fn resolve(&self, text: &str, notes: &mut Vec<String>) -> Result<Vec<Subject>, ExplainError> {
         if let Some(reason) = find_node(self.state, text).and_then(|node| self.no_access(node)) {
             return Err(ExplainError::Question(reason));
         }
@@ -83,11 +92,15 @@ impl Explainer<'_> {
                 let text = format!("{text:?} is a prefix ({net}); specify a single address in it");
                 return Err(ExplainError::Question(text));
             }
-            Ok(alias @ (Alias::User(_) | Alias::Group(_) | Alias::UsersOf(_) | Alias::Tag(_))) => {
-                self.checked_user(text, &alias)?;
+            // A question is about whoever has the name now.
+            Ok(Alias::User(token)) => {
+                let user = unique_user(self.state, text, &token)?.or_else(|| Some(token.resolve(self.state)?.id));
+                let user = user.ok_or_else(|| unknown_user(text))?;
+                return Ok(self.owned(|owner| *owner == Owner::User(user), notes));
+            }
+            Ok(alias @ (Alias::Group(_) | Alias::UsersOf(_) | Alias::Tag(_) | Alias::Member | Alias::Tagged)) => {
                 return Ok(self.named(alias, notes));
             }
-            Ok(alias @ (Alias::Member | Alias::Tagged)) => return Ok(self.named(alias, notes)),
             Err(AliasError::Invalid(InvalidAlias::Service(_))) => {
                 return Err(ExplainError::Question(format!(
                     "{text:?} is a service, which can only be the destination of network traffic; specify a node"
@@ -130,11 +143,6 @@ impl Explainer<'_> {
         let membership = Membership::new(std::iter::once(alias.clone()), &self.policy.names, &self.users);
         let includes = membership.includes(&alias);
         self.owned(|owner| includes(&membership.of_owner(owner)), notes)
-    }
-
-    fn checked_user(&self, text: &str, alias: &Alias) -> Result<(), ExplainError> {
-        let Alias::User(token) = alias else { return Ok(()) };
-        unique_user(self.state, text, token)?.map(drop).ok_or_else(|| unknown_user(text))
     }
 
     fn owned(&self, is_owner: impl Fn(&Owner) -> bool, notes: &mut Vec<String>) -> Vec<Subject> {
@@ -226,6 +234,9 @@ fn unique_user(state: &State, text: &str, token: &UserToken) -> Result<Option<Us
     let candidates: Vec<&User> = token.candidates(state).collect();
     if candidates.len() < 2 {
         return Ok(candidates.first().map(|user| user.id));
+    }
+    if let Some(bound) = token.resolve(state) {
+        return Ok(Some(bound.id));
     }
     let names: Vec<String> = candidates.iter().map(|user| format!("{} (ID {})", user.name, user.id)).collect();
     Err(ExplainError::Question(format!(

@@ -58,6 +58,20 @@ impl Policy {
     }
 
     fn parse_text(text: &str, is_stored: bool) -> Result<Self, PolicyError> {
+        let normalized = quorumscale_util::hujson::normalize(text);
+        match Self::parse_exact(&normalized, is_stored) {
+            parsed if !is_stored || normalized == text || parsed.as_ref().is_ok_and(|it| it.rules.is_some()) => parsed,
+            parsed => Self::with_hidden_rules(text).map_or(parsed, Ok),
+        }
+    }
+
+    /// Parses a text as releases before 0.6.0 did, for which a carriage return ended a comment. A stored policy whose
+    /// sections of rules all follow one must not come to allow all traffic.
+    pub(super) fn with_hidden_rules(text: &str) -> Option<Self> {
+        Self::parse_exact(text, true).ok().filter(|policy| policy.rules.is_some())
+    }
+
+    fn parse_exact(text: &str, is_stored: bool) -> Result<Self, PolicyError> {
         let mut document = Document::read(text)?;
         document.is_stored = is_stored;
         let policy = Self::of_document(&document);

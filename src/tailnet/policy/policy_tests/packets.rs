@@ -94,7 +94,13 @@ impl<'p> Runner<'p, '_> {
             return Ok((net.prefix_len() == net.max_prefix_len()).then(|| vec![net.addr()]));
         }
         if let Some(name) = alias.service() {
-            return Ok(self.classes.services.get(name).map(|known| known.service.ips.clone()));
+            let renamed = || self.classes.services.iter().find(|known| known.service.aliases.contains(name));
+            let own = self.classes.services.get(name);
+            return Ok(own
+                .filter(|known| known.service.aliases.contains(name))
+                .or_else(renamed)
+                .or(own)
+                .map(|known| known.service.ips.clone()));
         }
         let classes = self.classes_of(alias)?;
         self.budget.spend(10 * classes.len())?;

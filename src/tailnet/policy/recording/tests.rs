@@ -106,6 +106,7 @@ fn services_with_the_tag_are_not_recorders() {
     let mut tailnet = Tailnet::of(&world(&text), &policy);
     tailnet.services.push(PolicyService {
         name: "svc:player".parse().unwrap(),
+        aliases: Vec::new(),
         tags: ["tag:recorder".parse().unwrap()].into(),
         ips: vec![[100, 64, 9, 9].into()],
         hosts: [SPARE].into(),

@@ -266,7 +266,7 @@ impl Compiler<'_> {
 fn addresses(alias: &Alias, service: &PolicyService) -> Vec<IpAddr> {
     let includes = |ip: &IpAddr| match alias {
         Alias::Any => true,
-        Alias::Service(name) => *name == service.name,
+        Alias::Service(name) => service.aliases.contains(name),
         Alias::Tag(tag) => service.tags.contains(tag),
         _ => alias.net().is_some_and(|net| net.contains(ip)),
     };

@@ -213,7 +213,7 @@ impl World {
                 let ips =
                     [format!("100.64.{}.{number}", 1 + choices.next_below(2)), format!("fd7a:115c:a1e0::1:{number}")];
                 let ips = ips.iter().map(|ip| ip.parse().expect("valid address")).collect();
-                PolicyService { name: name.clone(), tags, ips, hosts }
+                PolicyService { name: name.clone(), aliases: vec![name.clone()], tags, ips, hosts }
             }
         };
         self.services.insert(name.clone(), service.clone());
@@ -230,7 +230,15 @@ impl World {
         let name = choices.pick(&["a", "b", "c", "d"]);
         let email = format!("{name}{}", choices.pick(&["@x.org", "@y.org", ""]));
         let provider_id = choices.pick(&["", "", "a", "e"]).to_owned();
-        let user = PolicyUser { id, name: name.into(), email, provider_id, roles: Vec::new(), groups: Vec::new() };
+        let user = PolicyUser {
+            id,
+            name: name.into(),
+            email,
+            provider_id,
+            roles: Vec::new(),
+            groups: Vec::new(),
+            bindings: Default::default(),
+        };
         self.users.insert(id, user.clone());
         (id, Some(user))
     }

@@ -49,7 +49,8 @@ fn openings(policy: &Policy, state: &State) -> BTreeSet<Opening> {
             rule.shared_traffic().into_iter().map(opening)
         })
     });
-    let has_open_shares = state.shares().next().is_some() && !rules().any(|rule| rule.admits_invited());
+    let has_rules = rules().any(|rule| rule.admits_invited());
+    let has_open_shares = state.shares().any(|it| it.terms.ports.is_empty() && it.is_self_contained(state, has_rules));
     let invited =
         has_open_shares.then(|| (INVITED.into(), "the shared nodes".into(), "all ports".into(), String::new()));
     let outbound =

@@ -197,7 +197,7 @@ impl Search {
         }
     }
 
-    /// An invitation opens its ports, unless the policy has rules for `autogroup:shared`.
+    /// An invitation opens its own ports, or else what the rules for `autogroup:shared` allow.
     fn add_invitations(&mut self, from: Side, to: Side) {
         if from.state.received_shares().all(|received| to.state.share(received.share).is_none()) {
             return;
@@ -215,7 +215,9 @@ impl Search {
             if sources.is_empty() || !self.spend(allowed.len() + sources.len()) {
                 continue;
             }
-            let everything = rules.is_empty().then(|| Traffic::Packets { protocol: None, ports: [Ports::ALL].into() });
+            let everything = share
+                .is_self_contained(to.state, !rules.is_empty())
+                .then(|| Traffic::Packets { protocol: None, ports: [Ports::ALL].into() });
             let by_rules =
                 allowed.iter().filter(|(nodes, _)| nodes.contains(&node)).map(|(_, traffic)| traffic.clone());
             let internet = share.terms.allows_exit_node.then_some(Traffic::Internet);

@@ -4,7 +4,7 @@ use super::{Cause, Transaction};
 use crate::ordered::OrdSet;
 use crate::{
     Done, Refused, State, Time, UserId, absence, audit, confirmation, funnel_domains, joining, outbox, people,
-    restoration, retired_relays, setting_references, sharing, table, trash,
+    policy_names, restoration, retired_relays, setting_references, sharing, table, trash,
 };
 
 /// The indexes of the features' tables.
@@ -16,6 +16,7 @@ pub(crate) struct FeatureIndexes {
     /// Each user's next end date or expiring access request.
     pub access_end: OrdSet<(Time, UserId)>,
     pub confirmation_due: OrdSet<(Time, UserId)>,
+    pub policy_names: policy_names::NameIndex,
     pub guest_addresses: OrdSet<std::net::IpAddr>,
 }
 
@@ -28,12 +29,14 @@ impl Features {
         confirmation::reconcile(txn, cause.command);
         people::reconcile(txn, cause.command, done);
         people::issuance::reconcile(txn, cause.command)?;
+        policy_names::follow::reconcile(txn);
         trash::capture(txn, cause);
         restoration::reconcile(txn, cause.command);
         sharing::reconcile(txn);
         table::lifecycle::follow_owners(txn);
         retired_relays::reconcile(txn);
         absence::reconcile(txn);
+        funnel_domains::check(txn)?;
         funnel_domains::reconcile(txn);
         setting_references::reconcile(txn);
         joining::stale_maps::reconcile(txn, cause.command);

@@ -306,6 +306,7 @@ fn run(txn: &mut Transaction, time: Time, command: &Command) -> Result<Edited, R
         Command::Joining(edit) => return Ok(edit.apply(txn)),
         Command::Outbox(edit) => return edit.apply(txn),
         Command::Absence(edit) => return edit.apply(txn),
+        Command::RebindName(edit) => return edit.apply(txn),
         Command::Wake(edit) => return edit.apply(txn),
         Command::FunnelDomain(edit) => return edit.apply(txn),
         Command::SetAllowLists(lists) => return Ok(lists.apply(txn)),

@@ -339,6 +339,11 @@ impl<'a> Transaction<'a> {
         self.touched.nodes.extend(self.state.tables.nodes.keys());
     }
 
+    /// Reports a [`Change::PolicyChanged`], even if its text is the same.
+    pub fn touch_policy(&mut self) {
+        self.touched.policy = true;
+    }
+
     /// Reports a [`Change::FunnelChanged`] if Funnel is enabled, even if none of its records was written.
     pub fn touch_funnel(&mut self) {
         self.touched.funnel |= self.state.is_funnel_enabled();

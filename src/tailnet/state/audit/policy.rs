@@ -32,7 +32,9 @@ pub(crate) fn changes(txn: &Transaction) -> Vec<AuditChange> {
         return Vec::new();
     }
     let outlines = [txn.record_before::<PolicyTable>(&()), txn.policy().cloned()];
-    let [Some(old), Some(new)] = outlines.map(|policy| Outline::of(policy.as_ref().map_or("{}", |it| &it.text))) else {
+    let [Some(old), Some(new)] =
+        outlines.map(|policy| Outline::of(&crate::policy::readable(txn, policy.as_ref().map_or("{}", |it| &it.text))))
+    else {
         return Vec::new();
     };
     let sections: BTreeSet<_> = old.sections.keys().chain(new.sections.keys()).collect();

@@ -462,6 +462,7 @@ pub enum Command {
     Usage(tailnets::usage::UsageReport),
     Outbox(outbox::OutboxEdit),
     FunnelDomain(funnel_domains::SetFunnelDomain),
+    RebindName(crate::policy_names::Rebind),
     Wake(wake::Wake),
     Absence(absence::AbsenceEdit),
     /// Applies the `oidc.allowed_*` lists to existing users.

@@ -251,6 +251,7 @@ pub(crate) fn of(command: &Command, state: &State) -> Rules {
         Tailnet(TailnetEdit::Create(_) | TailnetEdit::Import { .. }) => cluster(Deferrable),
         Wake(wake) => self_service(Deferrable, Members::owner(state.node(wake.node).map(|node| &node.owner))),
         FunnelDomain(edit) => cluster(Revocation).removing(edit.nodes.is_empty()),
+        RebindName(_) => tailnet(Revocation),
         Restoration(_) | Usage(_) => cluster(Upkeep),
         Share(ShareEdit::Revoke { .. } | ShareEdit::Leave { .. }) => tailnet(Revocation).removing(true),
         Tailnet(TailnetEdit::Update { .. } | TailnetEdit::Delete { .. }) => cluster(Revocation),

@@ -10,7 +10,9 @@ use std::collections::BTreeSet;
 
 /// Handles a new policy. Only the tags of existing keys are remembered.
 pub(crate) fn reconcile(txn: &mut Transaction) {
-    let defined = |policy: Option<&std::sync::Arc<PolicyText>>| defined_tags(policy.map_or("", |policy| &policy.text));
+    let defined = |policy: Option<&std::sync::Arc<PolicyText>>| {
+        defined_tags(&crate::policy::readable(txn, policy.map_or("", |policy| &policy.text)))
+    };
     let (before, after) = (defined(txn.record_before::<PolicyTable>(&()).as_ref()), defined(txn.policy()));
     if before == after {
         return;

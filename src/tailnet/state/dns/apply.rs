@@ -301,7 +301,7 @@ pub(crate) fn check_name(txn: &Transaction, name: &str, owner: Option<NodeId>) -
     let owner = owner.and_then(|id| state.node(id)).map(|node| &node.owner);
     let is_entitled = txn.rank == Rank::Admin || owner.is_some_and(|owner| state.is_former_holder(name, owner));
     if !is_entitled && owner.is_some_and(|owner| state.is_name_withheld(name, owner)) {
-        return Err(NodeConflict::WithheldName(name.into()).into());
+        return Err(state.withheld_name(name).into());
     }
     match claim_on_label(state, name) {
         Some(_) if is_entitled && is_only_target(state, name) => Ok(()),

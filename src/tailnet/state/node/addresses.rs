@@ -1,6 +1,6 @@
 //! Address allocation for nodes and services. Follows Headscale's rules, and reuses freed addresses.
 
-use crate::{Allocation, Settings, State};
+use crate::{Allocation, Settings, State, policy_names};
 use ipnet::{IpNet, Ipv4Net, Ipv6Net};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
@@ -48,7 +48,8 @@ fn taken_until(state: &State, pool: IpNet, address: IpAddr) -> Option<u128> {
         None if matches!(address, IpAddr::V6(address) if is_4via6(address)) => {
             Some(to_bits(address) | u128::from(u64::MAX))
         }
-        None => (is_special(address) || is_assigned(state, address)).then(|| to_bits(address)),
+        None => (is_special(address) || is_assigned(state, address) || policy_names::holds_address(state, address))
+            .then(|| to_bits(address)),
     }
 }
 
@@ -105,10 +106,12 @@ impl Range {
         }
     }
 
-    /// Returns a free address. One that belongs to an item in the trash is used only if there is no other.
+    /// Returns a free address. One that an item in the trash or an earlier policy has is used only if there is no other.
     fn first_free(&self, start: u128, state: &State, pool: IpNet, address: impl Fn(u128) -> IpAddr) -> Option<u128> {
         let taken = |bits| taken_until(state, pool, address(bits));
-        let held = |bits| state.indexes.features.trash.holds(address(bits)).then_some(bits);
+        let is_held =
+            |address| state.indexes.features.trash.holds(address) || policy_names::has_held_address(state, address);
+        let held = |bits| is_held(address(bits)).then_some(bits);
         self.walk(start, |bits| taken(bits).or_else(|| held(bits))).or_else(|| self.walk(start, taken))
     }
 

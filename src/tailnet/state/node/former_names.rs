@@ -1,10 +1,10 @@
 //! The last holders of names that others still trust: tagged nodes, whose names appear in ID tokens and certificates,
-//! and the targets of CNAME records.
+//! the targets of CNAME records, services, public nodes, and the hosts in the policy.
 
 use crate::apply::Transaction;
 use crate::index::Indexes;
 use crate::table::FormerNames;
-use crate::{Node, Owner, State, dns};
+use crate::{Node, NodeConflict, Owner, Service, State, dns, policy_names};
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -14,6 +14,9 @@ pub(crate) struct FormerName {
     pub is_lasting: bool,
     /// The log index at which the name was released.
     pub index: u64,
+    /// Whether the name is withheld from all other owners, and not only from users.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_exclusive: bool,
 }
 
 pub(crate) fn reindex(ix: &mut Indexes, name: &str, old: Option<&FormerName>, new: Option<&FormerName>) {
@@ -33,10 +36,20 @@ impl State {
         })
     }
 
-    /// Returns true if a personal node would inherit the name of a tagged node.
+    /// Returns true if a node would inherit the trust in a name's last holder.
     pub(crate) fn is_name_withheld(&self, name: &str, owner: &Owner) -> bool {
-        matches!(owner, Owner::User(_))
-            && self.tables.former_names.get(name).is_some_and(|former| matches!(former.owner, Owner::Tags(_)))
+        self.tables.former_names.get(name).is_some_and(|former| match (&former.owner, owner) {
+            (Owner::Tags(_), Owner::User(_)) => true,
+            _ => former.is_exclusive && !self.is_former_holder(name, owner),
+        })
+    }
+
+    /// Returns the refusal of a name that is withheld.
+    pub(crate) fn withheld_name(&self, name: &str) -> NodeConflict {
+        match self.tables.former_names.get(name).is_some_and(|former| former.is_exclusive) {
+            true => NodeConflict::TrustedName(name.into()),
+            false => NodeConflict::WithheldName(name.into()),
+        }
     }
 }
 
@@ -45,12 +58,26 @@ const MAX_NAMES: usize = 10_000;
 
 pub(crate) fn remember(txn: &mut Transaction, node: &Node) {
     let is_target = || dns::apply::is_only_target(txn, &node.given_name);
-    if matches!(node.owner, Owner::User(_)) && !is_target() {
+    let is_public = txn.is_funnel_enabled() && node.hostinfo.runs_funnel();
+    let is_host = || node.addresses().any(|address| policy_names::holds_address(txn, address));
+    let is_exclusive = txn.has_current_rules() && (is_public || is_host());
+    if matches!(node.owner, Owner::User(_)) && !is_target() && !is_exclusive {
         return txn.delete::<FormerNames>(&node.given_name);
     }
-    let former =
-        FormerName { owner: node.owner.clone(), is_lasting: !node.ephemeral || is_target(), index: txn.serial() };
-    txn.put::<FormerNames>(node.given_name.clone(), former);
+    let (owner, is_lasting) = (node.owner.clone(), !node.ephemeral || is_target());
+    store(txn, &node.given_name, FormerName { owner, is_lasting, index: txn.serial(), is_exclusive });
+}
+
+/// Keeps a node from getting the traffic and the certificate of a service that was deleted or renamed.
+pub(crate) fn remember_service(txn: &mut Transaction, service: &Service) {
+    if txn.has_current_rules() {
+        let (owner, index) = (Owner::Tags(service.spec.tags.iter().cloned().collect()), txn.serial());
+        store(txn, service.name.label(), FormerName { owner, is_lasting: true, index, is_exclusive: true });
+    }
+}
+
+fn store(txn: &mut Transaction, name: &str, former: FormerName) {
+    txn.put::<FormerNames>(name.into(), former);
     if txn.tables.former_names.len() > MAX_NAMES
         && let Some((.., oldest)) = txn.indexes.former_name_age.get_min().cloned()
     {

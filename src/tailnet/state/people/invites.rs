@@ -164,7 +164,7 @@ fn update_user(txn: &mut Transaction, id: UserId, new: &NewInvite) -> Result<(),
     if !user.provider_id.is_empty() && user != before {
         return Err(UserConflict::ManagedByProvider(user.name.clone()).into());
     }
-    if !user.has_label(&before.email) && renaming::is_in_policy(txn, &before, &before.email) {
+    if !user.has_label(&before.email) && renaming::depends_on(txn, &before, &before.email) {
         return Err(
             UserConflict::AddressInPolicy { email: before.email.clone(), name: renaming::token(&user.name) }.into()
         );

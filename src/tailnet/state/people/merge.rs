@@ -81,7 +81,7 @@ pub(super) fn keeps_rules(state: &State, source: &User, target: &User, login: &U
 
 fn check_policy(state: &State, users: [&User; 2], merged: &User) -> Result<(), Refused> {
     let mut labels = users.into_iter().flat_map(|user| [(user, &user.name), (user, &user.email)]);
-    match labels.find(|(user, label)| !merged.has_label(label) && renaming::is_in_policy(state, user, label)) {
+    match labels.find(|(user, label)| !merged.has_label(label) && renaming::depends_on(state, user, label)) {
         Some((_, lost)) => {
             Err(UserConflict::LosesRules { lost: renaming::token(lost), kept: renaming::token(&merged.name) }.into())
         }

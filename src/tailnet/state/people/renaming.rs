@@ -2,7 +2,7 @@
 
 use super::{addresses, edit_person, find, subject};
 use crate::apply::{Edited, Transaction};
-use crate::{Refused, State, User, UserConflict, UserId, policy, user};
+use crate::{Refused, State, User, UserConflict, UserId, policy, policy_names, user};
 
 /// Returns how a policy spells a name or address.
 pub(super) fn token(label: &str) -> String {
@@ -17,15 +17,24 @@ fn occurrences(text: &str, label: &str) -> Vec<std::ops::Range<usize>> {
     ranges.filter(|range| text[range.end..].starts_with(['"', ':'])).collect()
 }
 
-/// Returns true if the policy refers to a user by this name or address. A local namesake takes precedence.
+/// Returns true if the policy refers to a user by this name or address. Without a binding, a local namesake takes
+/// precedence.
 pub(super) fn is_in_policy(state: &State, user: &User, label: &str) -> bool {
     let is_local_namesake =
         |other: &User| other.id != user.id && other.provider_id.is_empty() && other.has_label(label);
     state.policy().is_some_and(|policy| !label.is_empty() && !occurrences(&policy.text, label).is_empty())
-        && !state.users().any(|other| is_local_namesake(other))
+        && match policy_names::bound_user(state, label) {
+            Some(bound) => bound == user.id,
+            None => !state.users().any(|other| is_local_namesake(other)),
+        }
 }
 
-/// Returns true if a rename would leave rules that no longer match the user.
+/// Returns true if a user would lose rules together with a name or address, because it is not bound to them.
+pub(super) fn depends_on(state: &State, user: &User, label: &str) -> bool {
+    policy_names::bound_user(state, label).is_none() && is_in_policy(state, user, label)
+}
+
+/// Returns true if a rename would leave the user's old name in the policy.
 pub fn breaks_policy(state: &State, user: &User) -> bool {
     !user.name.eq_ignore_ascii_case(&user.email) && is_in_policy(state, user, &user.name)
 }
@@ -50,7 +59,11 @@ pub(super) fn rename(txn: &mut Transaction, id: UserId, name: &str, author: &str
             updated.extend([&text[end..range.start], &token(name)]);
             end = range.end;
         }
-        policy::put(txn, &(updated + &text[end..]), author, None, None)?;
+        updated += &text[end..];
+        if policy_names::bound_user(&policy_names::for_text(txn, &updated), name).is_some_and(|other| other != id) {
+            return Err(UserConflict::BoundInPolicy(token(name)).into());
+        }
+        policy::put(txn, &updated, author, None, None)?;
         detail += &format!(", also in policy version {}", txn.policy_version());
     }
     Ok(Edited::audited(done, "user.rename", subject(&user), detail))

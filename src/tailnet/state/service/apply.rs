@@ -2,11 +2,12 @@
 
 use crate::apply::Transaction;
 use crate::audit::event::{AuditEvent, Subject};
-use crate::node::{fixed_addresses, names};
+use crate::node::{fixed_addresses, former_names, names};
 use crate::table::{ServiceApprovals, ServiceRoutings, Services};
 use crate::{
     AuditTarget, Done, HostApproval, HostDecision, MAX_SERVICES, Outcome, Refused, Service, ServiceConflict,
-    ServiceEdit, ServiceName, ServicePrecondition, ServiceSpec, State, Tag, acme_challenge, dns, node, service, trash,
+    ServiceEdit, ServiceName, ServicePrecondition, ServiceSpec, State, Tag, acme_challenge, dns, node, policy_names,
+    service, trash,
 };
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::sync::Arc;
@@ -73,13 +74,14 @@ fn put(
         check_name(txn, new_name)?;
     }
     let (ipv4, ipv6) = choose_addresses(txn, old.as_deref(), addresses)?;
-    let created = old.as_ref().map_or(txn.now(), |old| old.created);
+    let created = old.as_ref().map_or_else(|| policy_names::follow::creation_time(txn, name), |old| old.created);
     let service = Service { name: new_name.clone(), ipv4, ipv6, spec: spec.clone(), created, version: txn.serial() };
     // The Kubernetes operator repeats its requests, which must not wake any stream or fill the audit log.
-    if let Some(old) = old.filter(|old| Service { version: old.version, ..service.clone() } == **old) {
-        return Ok(Service::clone(&old));
+    if let Some(old) = old.as_deref().filter(|old| Service { version: old.version, ..service.clone() } == **old) {
+        return Ok(old.clone());
     }
-    if is_rename {
+    if let Some(old) = old.filter(|_| is_rename) {
+        policy_names::follow::follow_service(txn, &old, &service);
         let mut approvals = service::approvals::approvals_of(txn, name);
         approvals.retain(|_, approval| *approval != HostApproval::Auto);
         trash::decisions::follow_service(txn, name, Some(new_name));
@@ -92,6 +94,9 @@ fn put(
 
 /// Deletes a service. Advertisements are kept, because they describe the nodes' own configuration.
 fn remove(txn: &mut Transaction, name: &ServiceName) {
+    if let Some(service) = txn.service(name).cloned() {
+        former_names::remember_service(txn, &service);
+    }
     txn.delete::<Services>(name);
     txn.delete::<ServiceApprovals>(name);
     txn.delete::<ServiceRoutings>(name);

@@ -30,9 +30,10 @@ use super::{
     WebhookQueues, Webhooks, Withdrawals,
 };
 use super::{AllowListTable, Confirmations};
+use super::{LoginNames, PolicyNames};
 use crate::{
     ApiKeyId, AuditTarget as Target, AuthKeyId, ConsoleSessionKind, NodeId, Owner, UserId, audit, funnel_domains,
-    people, setting_references, sharing, trash,
+    people, policy_names, setting_references, sharing, trash,
 };
 use serde_json::json;
 
@@ -80,6 +81,7 @@ declare! {
     Certificates: Counted, Local, unaudited(), [];
     VirtualIpTable: Counted, Local, unaudited(), [];
     ClusterEvents: Counted, Local, unaudited(), [];
+    LoginNames: Exempt, Local, unaudited(), [];
     FormerUrls: Counted, Local, unaudited(), [];
     FormerUrlNodes: Counted, Local, unaudited(), [of_node(Handled, Lost, Kept)];
     FunnelTable: Counted, Local, audited(|()| Target::Tailnet, |(), _| json!({"funnel": true})), [];
@@ -105,6 +107,10 @@ declare! {
     AllowListTable: Exempt, Portable, unaudited(), [];
     PolicyTable: Counted, Portable, audited(|()| Target::Policy, |(), it| json!({"version": it.version})), [];
     PolicyHistory: Exempt, Portable, unaudited(), [];
+    PolicyNames: Counted, Portable, unaudited(), [
+        refers(Parent::User, Stays, |_, it| it.users()),
+        on_merge(policy_names::follow::follow_merge),
+    ];
     RetiredTags: Counted, Portable, unaudited(), [];
     DnsTable: Counted, Portable, audited(|()| Target::Settings, |(), it| audit::fields::nameservers(it)), [];
     DnsRecords: Counted, Portable, audited(|_| Target::Dns, |_, it| json!({it.name.to_string(): it.data})), [];

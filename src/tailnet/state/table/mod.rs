@@ -25,7 +25,8 @@ use crate::{
     ReplicaAccess, ReplicaId, Reservation, Row, ServerKeys, Service, ServiceName, ServiceRouting, SessionId, Settings,
     SshApproval, SshCheck, State, TakeoverPermit, Time, User, UserId, VirtualIpLease, Webhook, WebhookAttempt,
     WebhookEvent, WebhookQueue, Withdrawal, absence, audit, clock, funnel_domains, index, joining, lock, outbox,
-    people, restoration, retired_relays, service, settings, sharing, tailnets, trash, wake, webhook, write_set,
+    people, policy_names, restoration, retired_relays, service, settings, sharing, tailnets, trash, wake, webhook,
+    write_set,
 };
 use declaration::{Declaration, Declared};
 use ipnet::IpNet;
@@ -198,7 +199,7 @@ tables! {
     2 CountersTable counters: Single<(), Counters>, index::none, write_set::none;
     3 SettingsTable settings: Single<(), Settings>, index::settings, write_set::settings;
     4 ServerKeysTable server_keys: Single<(), ServerKeys>, index::none, write_set::settings;
-    5 PolicyTable policy: Single<(), PolicyText>, index::none, write_set::policy;
+    5 PolicyTable policy: Single<(), PolicyText>, policy_names::reindex_policy, write_set::policy;
     6 Replicas replicas: Few<ReplicaId, Replica>, index::none, write_set::replica;
     7 Users users: ById<UserId, User>, index::users, write_set::user;
     8 PreAuthKeys pre_auth_keys: ById<AuthKeyId, PreAuthKey>, index::pre_auth_keys, write_set::none;
@@ -311,6 +312,8 @@ tables! {
     129 Handover handover: Single<(), Time>, index::none, write_set::none;
     132 Confirmations confirmations: ById<UserId, confirmation::Confirmation>, confirmation::reindex, write_set::none;
     133 AllowListTable allow_lists: Single<(), allow_lists::ProviderLists>, index::none, write_set::none;
+    135 PolicyNames policy_names: ByKey<String, policy_names::Binding>, policy_names::reindex, write_set::none;
+    136 LoginNames login_names: ByKey<String, tailnets::login_names::LoginName>, index::none, write_set::none;
     141 ForwardingNotice forwarding_notice: Single<(), Time>, index::none, write_set::none;
 }
 

@@ -5,8 +5,8 @@ use super::{Claim, Directory, SettingScope};
 use crate::apply::{Transaction, Write};
 use crate::command::rules;
 use crate::command::rules::Reach;
-use crate::table::Logins;
 use crate::table::declaration::Quota;
+use crate::table::{Logins, Table};
 #[allow(clippy::disallowed_types, reason = "implements tailnets")]
 use crate::tailnets::AcrossTailnets;
 use crate::{
@@ -135,6 +135,8 @@ pub(super) fn commit(
     (writes, changes): Writes,
 ) -> Result<(), Refused> {
     let mut directory = Directory::clone(&root.hosted);
+    let has_names = |write: &Write| [table::TailnetTable::NUMBER, table::SettingsTable::NUMBER].contains(&write.key[0]);
+    let before = writes.iter().any(has_names).then(|| root.hosted(id).cloned());
     for claim in directory.replace(id, state, &writes) {
         if let Claim::Domain(domain) = &claim {
             check_domain(root, id, domain)?;
@@ -144,6 +146,7 @@ pub(super) fn commit(
     }
     let writes = writes.into_iter().map(|write| Write { key: stored_key(id, &write.key), ..write });
     root.replace_hosted(directory, writes, (id, changes));
+    before.inspect(|before| super::login_names::follow(root, id, before.as_deref()));
     Ok(())
 }
 

@@ -198,6 +198,9 @@ pub trait AcrossTailnets {
     /// Looks up a tailnet outside the trash by its ID, name or domain.
     fn find_tailnet(&self, text: &str) -> Option<TailnetId>;
 
+    /// Looks up the tailnet in a login address or a client's system policy, where a name keeps its first meaning.
+    fn find_for_login(&self, text: &str) -> Option<TailnetId>;
+
     /// Returns the active hosted tailnet whose domain contains a lowercase name.
     fn hosted_zone(&self, name: &str) -> Option<&Arc<State>>;
 
@@ -249,6 +252,10 @@ impl AcrossTailnets for State {
         let by_id = by_id.filter(|tailnet| tailnet.deletion.is_none()).map(|tailnet| tailnet.id);
         let claimed = |claim| self.hosted.claims.get(&claim).copied();
         by_id.or_else(|| claimed(Claim::Name(text.clone()))).or_else(|| claimed(Claim::Domain(text)))
+    }
+
+    fn find_for_login(&self, text: &str) -> Option<TailnetId> {
+        super::login_names::find(self, text)
     }
 
     fn hosted_zone(&self, name: &str) -> Option<&Arc<State>> {

@@ -1,7 +1,10 @@
 //! The commands with which cluster operators manage tailnets.
 
 use super::apply::{commit, missing, prepare, within};
-use super::{Claim, DEFAULT_NAME, Deletion, MAX_TAILNETS, PackedTailnet, Quotas, SettingScope, Tailnet, export, usage};
+use super::{
+    Claim, DEFAULT_NAME, Deletion, MAX_TAILNETS, PackedTailnet, Quotas, SettingScope, Tailnet, export, login_names,
+    usage,
+};
 use crate::apply::{Edited, Transaction, Write};
 use crate::credential::oauth;
 use crate::node::session;
@@ -174,6 +177,7 @@ fn create(root: &mut Transaction, new: &NewTailnet) -> Result<TailnetId, Refused
         deletion: None,
         quotas: new.quotas,
         sealed_key: new.sealed_key.clone(),
+        has_reused_name: login_names::is_reused(root, id, &new.name)?,
     };
     let settings = Settings {
         prefix_v4: "100.64.0.0/10".parse().ok(),
@@ -209,6 +213,8 @@ fn replica_copier(root: &State) -> impl Fn(&mut Transaction) + use<> {
 
 /// Writes a tailnet's record, and shows the change in its own audit log.
 fn store(root: &mut Transaction, tailnet: &Tailnet, action: &str, detail: &str) -> Outcome {
+    let tailnet =
+        &Tailnet { has_reused_name: login_names::is_reused(root, tailnet.id, &tailnet.name)?, ..tailnet.clone() };
     within(root, tailnet.id, &mut |txn| {
         // Every map has the tailnet's name, and the access of every node depends on its status.
         txn.touch_all_nodes();
@@ -243,10 +249,11 @@ fn import(
     if existing.is_some() && !replace {
         return Err(TailnetConflict::AlreadyImported(label(root, id)).into());
     }
+    let has_reused_name = login_names::is_reused(root, id, &name)?;
     remove(root, id);
     check_room(root)?;
     let (copy_replicas, replica) = (replica_copier(root), root.replicas().next().map_or(ReplicaId(0), |it| it.id));
-    let tailnet = Tailnet { name, deletion: None, sealed_key: sealed_key.into(), ..tailnet };
+    let tailnet = Tailnet { name, deletion: None, sealed_key: sealed_key.into(), has_reused_name, ..tailnet };
     let exported = export::detached(&exported, root.index())
         .and_then(|state| export::rebased(&state, root.index()))
         .map_err(|e| Refused::ImportInvalid(e.to_string()))?;

@@ -10,6 +10,7 @@
 //! | `claim` | the names and keys that are unique across tailnets, by which requests are routed |
 //! | `apply` | runs a command in a hosted tailnet, and enforces its restrictions and quotas |
 //! | `edit`, `export` | the commands of cluster operators, and a tailnet's portable form |
+//! | `login_names` | keeps a former login address from leading to another tailnet |
 //! | [`transfer`] | keeps one cluster's terms out of another's |
 //! | [`usage`] | the resources that each tailnet has used |
 //!
@@ -21,6 +22,7 @@ mod claim;
 mod directory;
 mod edit;
 mod export;
+pub(crate) mod login_names;
 mod reports;
 pub mod transfer;
 pub mod usage;
@@ -105,6 +107,9 @@ pub struct Tailnet {
     pub quotas: Quotas,
     /// The key for the tailnet's own secrets, encrypted with the cluster's data key.
     pub sealed_key: String,
+    /// Whether a deleted tailnet's machines may still use the name. The login address then has the ID instead.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_reused_name: bool,
 }
 
 /// Marks a tailnet that is in the trash.
@@ -255,7 +260,10 @@ impl State {
 
     /// Returns the URL with which clients log in to this tailnet.
     pub fn login_server(&self, server_url: &str) -> String {
-        let path = self.tailnet().map(|tailnet| format!("{LOGIN_PREFIX}{}", tailnet.name));
+        let path = self.tailnet().map(|tailnet| match tailnet.has_reused_name {
+            true => format!("{LOGIN_PREFIX}{}", tailnet.id),
+            false => format!("{LOGIN_PREFIX}{}", tailnet.name),
+        });
         format!("{}{}", server_url.trim_end_matches('/'), path.unwrap_or_default())
     }
 

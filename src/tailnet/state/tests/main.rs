@@ -36,6 +36,7 @@ mod provider;
 mod register;
 mod rejections;
 mod restoration;
+mod reused_names;
 mod routes;
 mod service_routing;
 mod services;

@@ -278,7 +278,8 @@ fn nodes_and_services_never_share_a_name() {
     };
     assert_eq!(join_as_web(&mut world, 2), "web-2");
     world.ok(delete("svc:web-1"));
-    assert_eq!(join_as_web(&mut world, 3), "web-1");
+    assert_eq!(join_as_web(&mut world, 3), "web-3", "the service's clients still use its name");
+    world.edit(Command::RenameNode { id, given_name: "web-1".into() }).unwrap();
 }
 
 #[test]

@@ -29,8 +29,8 @@ const V1: &Rules = &[
         getLockStatus listReservations listNodeAttributes getNodePeers listRelayedNodes \
         listUnapprovedNodes listWireguardWarnings getWireguardConfig testPolicy comparePolicy explainAccess explainSsh \
         explainRoute explainService explainTag previewRules listPolicies getPolicyVersion diffPolicies getPolicy \
-        checkPolicy getSessionRecording listServices getService getDns listSettings listUserRoles searchUsers"),
-    (NetworkAdmin, "", "changeGroup deleteGroup \
+        checkPolicy listNamesakes getSessionRecording listServices getService getDns listSettings listUserRoles searchUsers"),
+    (NetworkAdmin, "", "changeGroup deleteGroup rebindName \
         approveRoutes rejectRoutes setApprovedRoutes setNodeAddresses reserveAddresses \
         releaseAddresses rollBackPolicy setPolicy createService updateService deleteService rebalanceService \
         approveServiceHost rejectServiceHost resetServiceHost addDnsRecord removeDnsRecords addNameserver \

@@ -39,7 +39,11 @@ impl Pair {
     }
 
     async fn share(&self) -> Value {
-        let share = self.prod.ok("POST", "/shares", json!({"nodeId": self.db.to_string()})).await;
+        self.share_ports(&["22"]).await
+    }
+
+    async fn share_ports(&self, ports: &[&str]) -> Value {
+        let share = self.prod.ok("POST", "/shares", json!({"nodeId": self.db.to_string(), "ports": ports})).await;
         self.lab.ok("POST", "/shares/accept", self.acceptance(&share)).await;
         share
     }
@@ -110,13 +114,16 @@ async fn codes_are_secret() {
 }
 
 #[tokio::test]
-async fn rules_for_invited_users_limit_the_ports() {
+async fn share_without_ports_opens_only_what_rules_allow() {
     let pair = Pair::new().await;
-    pair.share().await;
+    pair.share_ports(&[]).await;
+    assert_eq!(pair.links(22), NONE);
     let grants =
         json!([{"src": ["autogroup:shared"], "dst": ["*"], "ip": ["5432"]}, {"src": ["*"], "dst": ["*"], "ip": ["*"]}]);
     pair.prod.world.set_policy(json!({"tagOwners": {"tag:db": [], "tag:web": []}, "grants": grants})).await;
     assert_eq!((pair.links(5432), pair.links(22)), (vec!["laptop to db".into()], vec![]));
+    pair.prod.world.set_policy(json!({"tagOwners": {"tag:db": [], "tag:web": []}, "grants": []})).await;
+    assert_eq!([5432, 22].map(|port| pair.links(port).len()), [0, 0]);
 }
 
 #[tokio::test]
@@ -163,6 +170,9 @@ async fn device_invites_have_tailscales_format() {
     assert_eq!(alice.ok(&pair.host.network, "POST", accept, body).await["device"]["fqdn"], "db.prod.internal");
     let listed = &pair.prod.ok("GET", &path, Value::Null).await[0];
     assert_eq!((&listed["deviceId"], &listed["acceptedBy"]["loginName"]), (&json!(pair.db.0), &json!("alice")));
+    let grants = json!([{"src": ["autogroup:shared"], "dst": ["*"], "ip": ["22"]}]);
+    pair.prod.world.set_policy(json!({"grants": grants})).await;
+    assert_eq!(pair.links(22), ["laptop to db"]);
     pair.prod.ok("DELETE", &format!("/api/v2/device-invites/{}", text(&invite, "/id")), Value::Null).await;
     assert_eq!(pair.links(22), NONE);
 }
@@ -181,15 +191,13 @@ async fn codes_end_with_their_creators_access() {
 #[tokio::test]
 async fn previews_include_other_tailnets() {
     let pair = Pair::new().await;
-    pair.share().await;
+    pair.share_ports(&[]).await;
     let owners = json!({"tag:db": [], "tag:web": []});
     let grants = json!([{"src": ["autogroup:shared"], "dst": ["tag:db"], "ip": ["443"]}]);
     pair.prod.world.set_policy(json!({"tagOwners": owners, "grants": grants})).await;
     let body = json!({"policy": json!({"tagOwners": owners, "grants": []}).to_string()});
     let comparison = pair.prod.ok("POST", "/policy/compare", body).await.to_string();
-    for text in ["loses access to tag:db (443)", "gains access to the shared nodes (all ports)"] {
-        assert!(comparison.contains(text), "{comparison}");
-    }
+    assert!(comparison.contains("loses access to tag:db (443)") && !comparison.contains("gains"), "{comparison}");
     let impact = pair.prod.ok("POST", "/impact", json!({"targets": [format!("node:{}", pair.db)]})).await;
     assert!(impact.to_string().contains("revokes the shares with other tailnets of: db"), "{impact}");
 }

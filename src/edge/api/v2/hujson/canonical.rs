@@ -13,6 +13,7 @@ const MAX_PADDING: usize = 8 << 20;
 
 /// Returns the canonical format of a document, or `None` if it is malformed or exceeds a limit.
 pub fn canonical(text: &str) -> Option<String> {
+    let text = &quorumscale_util::hujson::normalize(text);
     let mut root = syntax::parse(text)?;
     let mut printer = Printer { adds_commas: !is_strict(&root), padding_left: MAX_PADDING };
     lay_out(&mut root.value);

@@ -5,7 +5,7 @@ pub const WHITESPACE: [char; 4] = [' ', '\t', '\r', '\n'];
 /// Returns the comment at the start of `text`. A line comment excludes its line break.
 pub fn comment_at(text: &str) -> Option<&str> {
     let end = match text.get(..2)? {
-        // The policy parser also treats a lone carriage return as a line break.
+        // After `hujson::normalize`, a lone carriage return remains only in a text without line feeds.
         "//" => text.match_indices(['\n', '\r']).map(|(at, _)| at).find(|at| !text[*at..].starts_with("\r\n")),
         "/*" => text[2..].find("*/").map(|at| at + 4),
         _ => return None,

@@ -12,6 +12,7 @@ use jsonc_parser::tokens::Token;
 
 /// Replaces comments and trailing commas with spaces, so that every value keeps its line.
 pub fn strict_json(text: &str) -> String {
+    let text = &*quorumscale_util::hujson::normalize(text);
     let mut json = String::with_capacity(text.len());
     let mut scanner = Scanner::new(text, &Default::default());
     let (mut copied, mut last_comma) = (0, None);
@@ -38,5 +39,6 @@ pub fn is_blank(text: &str) -> bool {
 
 /// Returns true if the text starts with a list.
 pub fn is_list(text: &str) -> bool {
+    let text = &*quorumscale_util::hujson::normalize(text);
     text[syntax::gap(text).len()..].starts_with('[')
 }

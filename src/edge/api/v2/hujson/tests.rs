@@ -38,5 +38,6 @@ fn strict_json_keeps_strings_and_lines() {
 #[test]
 fn carriage_return_ends_a_line_comment() {
     assert_eq!(strict_json("// a\r{}"), "    \r{}");
+    assert_eq!(strict_json("[// a\r1\n]"), "[      \n]");
     assert!(!is_blank("// a\r{}") && is_blank("// a\r\n/* b */"));
 }

@@ -106,7 +106,8 @@ fn rename_and_merge_keep_the_policy_working() {
     edit(&mut world, PeopleEdit::Rename { user: BOB, name: "rob".into(), author: "root".into() }).unwrap();
     let expected = r#"{"acls": [{"src": ["rob@", "bob@example.org"], "dst": ["rob@:22"]}]} // bob@"#;
     assert_eq!(world.state.policy().unwrap().text, expected);
-    assert_refused(edit(&mut world, PeopleEdit::Merge { from: BOB, into: ALICE }), "replace it with alice@");
+    edit(&mut world, PeopleEdit::Merge { from: BOB, into: ALICE }).unwrap();
+    assert_eq!(policy_names::bound_user(&world.state, "rob"), Some(ALICE));
 }
 
 #[test]
@@ -361,6 +362,10 @@ fn invitation_replaces_an_address_only_on_purpose() {
     assert_refused(invite(&mut world, "sam", "jones@example.com"), "sam already exists");
     invite(&mut world, "smiht@example.com", "smith@example.com").unwrap();
     set_policy(&mut world, r#"{"groups": {"group:eng": ["smith@example.com"]}}"#);
-    assert_refused(invite(&mut world, "smith@example.com", "sam@example.com"), "replace it with sam@ first");
-    assert_eq!(world.state.user_by_name("sam").unwrap().email, "smith@example.com");
+    invite(&mut world, "smith@example.com", "sam@example.com").unwrap();
+    let sam = world.state.user_by_name("sam").unwrap();
+    assert_eq!(
+        (&*sam.email, policy_names::bound_user(&world.state, "smith@example.com")),
+        ("sam@example.com", Some(sam.id))
+    );
 }

@@ -1,4 +1,5 @@
 import { ApiError, get, onChange } from "../../core/api.js";
+import { normalize } from "./hujson.js";
 
 /**
  * Returns the text of the active policy, which is empty if none was saved.
@@ -6,7 +7,7 @@ import { ApiError, get, onChange } from "../../core/api.js";
  */
 export async function activePolicy() {
   try {
-    return (await get("/policy")).policy;
+    return normalize((await get("/policy")).policy);
   } catch (error) {
     if (error instanceof ApiError && error.status === 404) return "";
     throw error;

@@ -12,6 +12,7 @@ import { cell, pagedTable } from "../../ui/table.js";
 import { notify } from "../../ui/toast.js";
 import { activePolicy, followPolicy } from "./active.js";
 import { lineDiff, parseUnified } from "./diff.js";
+import { normalize } from "./hujson.js";
 import { review, showChanges } from "./review.js";
 
 /** @typedef {import("./types").PolicyVersion} PolicyVersion */
@@ -60,7 +61,7 @@ function row({ version, inForce, updatedAt, author, summary }, hasPrevious, canR
  * @returns {Promise<string>}
  */
 async function textOf(version) {
-  return (await get(`/policy/history/${version}`)).policy;
+  return normalize((await get(`/policy/history/${version}`)).policy);
 }
 
 /** @param {string} version */

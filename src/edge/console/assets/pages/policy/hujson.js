@@ -8,6 +8,18 @@ const TOKEN = /"(?:[^"\\\r\n]|\\.)*"?|\/\/[^\r\n]*|\/\*[^]*?(?:\*\/|$)|[[\]{}:,/
 /** @param {string} text */
 export const tokens = (text) => text.matchAll(TOKEN);
 
+/**
+ * Replaces each carriage return inside a `//` comment with a space, as the server does. Only a line feed ends such a
+ * comment, but an editor would start a new line, and turn the rest of the comment into rules.
+ * @param {string} text
+ */
+export function normalize(text) {
+  if (!text.includes("\n")) return text;
+  return text.replace(/"(?:[^"\\]|\\.)*"|\/\*[^]*?\*\/|\/\/[^\n]*/g, (token) =>
+    token.startsWith("//") ? token.replace(/\r(?!$)/g, " ") : token,
+  );
+}
+
 /** @param {string} token */
 const isComment = (token) => token.startsWith("//") || /^\/\*[^]*\*\/$/.test(token);
 

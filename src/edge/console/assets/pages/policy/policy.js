@@ -2,6 +2,7 @@ import { h } from "../../ui/dom.js";
 import { pageHeader, tabs } from "../../ui/layout.js";
 import { editTab } from "./edit.js";
 import { historyTab } from "./history.js";
+import { namesakeWarnings } from "./namesakes.js";
 import { externalWarning } from "./review.js";
 import { GROUPS, HOSTS, RULES, TAGS, tableTab } from "./tables.js";
 import { testsTab } from "./tests.js";
@@ -23,7 +24,11 @@ const TABS = [
 /** @type {import("../../types").Page} */
 export default async function policy(app) {
   const tab = TABS.find(({ path }) => path === app.path[0]) ?? FIRST;
-  const [{ content, actions, onShown }, warning] = await Promise.all([tab.open(app), externalWarning()]);
+  const [{ content, actions, onShown }, warning, namesakes] = await Promise.all([
+    tab.open(app),
+    externalWarning(),
+    namesakeWarnings(app.canChangeNetwork),
+  ]);
   if (onShown) requestAnimationFrame(onShown);
   return h(
     "div",
@@ -35,6 +40,7 @@ export default async function policy(app) {
       actions,
     }),
     warning,
+    namesakes,
     tabs(
       "Access policy",
       TABS.map(({ path, label }) => ({ label, href: `#/policy${path && `/${path}`}`, current: path === tab.path })),

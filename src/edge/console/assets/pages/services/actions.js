@@ -41,6 +41,7 @@ export async function createService(suggestedName) {
   await form("Create a service", [name, ...fields], "Create", async (values) => {
     const service = await request("POST", "/services", { name: values.name, ...changes(fields, values) });
     notify(`Created ${service.name}.`);
+    service.warnings?.forEach((warning) => notify(warning, true));
     location.hash = `#/services/${service.name}`;
   });
 }

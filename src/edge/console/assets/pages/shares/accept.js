@@ -47,7 +47,7 @@ export async function acceptPage(app, code) {
   const facts = definitions([
     ["Machine", offer.node],
     ["Shared by", `${offer.sender || "An admin"} of ${offer.tailnet}`],
-    ["Ports", offer.ports.join(", ") || "All"],
+    ["Ports", offer.ports.join(", ") || "As the sender's policy allows"],
     offer.allowsExitNode && ["Exit node", "Allowed"],
   ]);
   const choice = await ownerChoice("User");

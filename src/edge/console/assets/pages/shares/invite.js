@@ -15,7 +15,7 @@ import { EXIT_ROUTES } from "../machines/labels.js";
 export async function share({ id, givenName, approvedRoutes, availableRoutes }) {
   const isExitNode = EXIT_ROUTES.some((route) => approvedRoutes.includes(route) && availableRoutes.includes(route));
   const fields = [
-    { name: "ports", label: "Ports", placeholder: "All ports", hint: "For example, 443, 8000-8080." },
+    { name: "ports", label: "Ports", placeholder: "443, 8000-8080", hint: "For all ports, enter 1-65535." },
     { name: "reusable", label: "Reusable", type: "switch", hint: "Several users can accept the invitation." },
     isExitNode && {
       name: "exit",
@@ -25,7 +25,7 @@ export async function share({ id, givenName, approvedRoutes, availableRoutes }) 
     },
   ];
   const description = [
-    "A user of another tailnet can connect to these ports. Your policy can restrict that further with rules for ",
+    "A user of another tailnet can connect to these ports. Without any, they need a policy rule for ",
     h("code", {}, "autogroup:shared"),
     ". The machine cannot connect back.",
   ];

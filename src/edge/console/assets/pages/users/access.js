@@ -7,6 +7,7 @@ import { dateTime, errorText } from "../../ui/format.js";
 import { section } from "../../ui/layout.js";
 import { pagedTable } from "../../ui/table.js";
 import { entries } from "../policy/entries.js";
+import { normalize } from "../policy/hujson.js";
 import { addRule } from "../policy/rule-form.js";
 import { isUnrestricted } from "../policy/rules.js";
 import { RULES, describeRule, partsOf, ruleRows } from "../policy/tables.js";
@@ -61,7 +62,7 @@ export function accessHistory() {
   const factsOf = async (subject, version) => {
     if (!version) return [];
     if (!known.has(version)) {
-      const { groups, own, rules } = accessOf((await get(`/policy/history/${version}`)).policy, subject);
+      const { groups, own, rules } = accessOf(normalize((await get(`/policy/history/${version}`)).policy), subject);
       const members = groups.find(({ key }) => key === subject.name)?.members ?? [];
       known.set(version, [
         ...members.map((name) => `the member ${name}`),

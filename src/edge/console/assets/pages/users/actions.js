@@ -23,8 +23,9 @@ export function createUser() {
     { name: "email", label: "Email address", type: "email", placeholder: "Optional" },
   ];
   return form("Create a user", fields, "Create", async (values) => {
-    await request("POST", "/user", values);
+    const { warnings } = await request("POST", "/user", values);
     notify(`Created ${values.name}.`);
+    warnings?.forEach((warning) => notify(warning, true));
   });
 }
 
@@ -58,12 +59,16 @@ export async function renameUser(user) {
       label: "Update the policy too",
       type: "checkbox",
       checked: true,
-      hint: `The policy names ${user.name}. Without this, their machines lose that access.`,
+      hint: `The policy names ${user.name}. Its rules keep applying to them either way.`,
     },
   ];
   await form(`Rename ${user.name}`, fields, "Rename", async ({ name = "", policy = "false" }) => {
-    await request("POST", `/user/${user.id}/rename/${encodeURIComponent(name)}?updatePolicy=${policy}`);
+    const { warnings } = await request(
+      "POST",
+      `/user/${user.id}/rename/${encodeURIComponent(name)}?updatePolicy=${policy}`,
+    );
     notify(`Renamed ${user.name} to ${name}.`);
+    warnings?.forEach((warning) => notify(warning, true));
   });
 }
 

@@ -24,9 +24,10 @@ const NAME = {
 const EMAIL = { name: "email", label: "Email address", type: "email", placeholder: "Optional" };
 
 /** @param {Invite} invite */
-function showLink({ user, role, email, url, expiresAt, emailError, emailState, isExistingUser }) {
+function showLink({ user, role, email, url, expiresAt, emailError, emailState, isExistingUser, warnings }) {
   resync();
   return dialog(`Invitation for ${user}`, (close) => [
+    warnings?.map((warning) => callout("warn", "Reused name", warning)),
     emailError &&
       callout(
         "warn",

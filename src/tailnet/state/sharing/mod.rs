@@ -6,16 +6,19 @@
 //! Both tailnets may use the same addresses, so a foreign node gets [`GuestAddresses`] in each tailnet that sees it.
 //! `policy::sharing` decides which nodes those are, from the invitations and both policies.
 
+pub(crate) mod scope;
+
 use crate::apply::{Edited, Transaction};
 use crate::node::addresses;
 use crate::table::Table;
 use crate::table::{Guests, ReceivedShares, Shares};
-use crate::table::{LockActivationTable, Nodes, PolicyTable, Sessions, SettingsTable, Users};
+use crate::table::{LockActivationTable, Nodes, PolicyNames, PolicyTable, Sessions, SettingsTable, Users};
 use crate::{
     AdminAction, Allocation, AuditValue, AuditValues, Done, KindHash, Limit, Missing, NodeId, Origin, Refused,
     Settings, State, TailnetConflict, TailnetId, Time, User, UserId, audit, index, tailnets,
 };
 use ipnet::{Ipv4Net, Ipv6Net};
+use scope::Scope;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
@@ -44,6 +47,8 @@ pub struct Share {
     pub recipients: Vec<(UserId, String)>,
     /// Stays set when the recipients leave, so that a single-use link cannot be used again.
     pub was_accepted: bool,
+    #[serde(default, skip_serializing_if = "Scope::is_default")]
+    scope: Scope,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -53,7 +58,7 @@ pub struct Terms {
     pub allows_exit_node: bool,
     pub email: String,
     pub sharer: Option<UserId>,
-    /// The first and last of each range of ports that the share is limited to. Empty for all ports.
+    /// The first and last of each range of ports that the share opens. Without any, it needs rules.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub ports: Vec<(u16, u16)>,
 }
@@ -207,7 +212,14 @@ fn invite(txn: &mut Transaction, terms: &Terms) -> Result<u64, Refused> {
             last.shares += 1;
             last.shares
         });
-    let share = Share { id, created: txn.now(), terms: terms.clone(), recipients: Vec::new(), was_accepted: false };
+    let share = Share {
+        id,
+        created: txn.now(),
+        terms: terms.clone(),
+        recipients: Vec::new(),
+        was_accepted: false,
+        scope: Scope::default(),
+    };
     txn.put::<Shares>(id, share);
     Ok(id)
 }
@@ -263,6 +275,7 @@ fn assign_addresses(txn: &mut Transaction, node: NodeId) {
 
 /// Ends the shares of deleted nodes and users. Restoring them from the trash doesn't share them again.
 pub(crate) fn reconcile(txn: &mut Transaction) {
+    scope::follow_policy(txn);
     if !txn.tables.shares.is_empty() && txn.touched().nodes.iter().any(|id| txn.node(*id).is_none()) {
         let orphans = txn.shares().filter(|share| txn.node(share.terms.node).is_none());
         orphans.map(|share| share.id).collect::<Vec<_>>().into_iter().for_each(|id| revoke(txn, id));
@@ -463,9 +476,10 @@ impl State {
     /// Returns a value that changes whenever a record that sharing depends on does. The root's index would also change
     /// with every hosted tailnet.
     pub fn sharing_revision(&self) -> (u64, Vec<KindHash>) {
-        const INPUTS: [u8; 9] = [
+        const INPUTS: [u8; 10] = [
             SettingsTable::NUMBER,
             PolicyTable::NUMBER,
+            PolicyNames::NUMBER,
             Users::NUMBER,
             Nodes::NUMBER,
             Sessions::NUMBER,

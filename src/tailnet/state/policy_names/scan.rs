@@ -1,0 +1,65 @@
+//! Finds the names in a policy's text. The policy parser cannot be used, because its rules change between releases, and
+//! the outcome of a command must not. Finding a string that no rule uses as a name is harmless.
+
+use super::{bare, user_key};
+use crate::ServiceName;
+use ipnet::IpNet;
+use jsonc_parser::Scanner;
+use jsonc_parser::tokens::Token;
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+
+#[derive(Debug, Default)]
+pub(super) struct Names {
+    /// The spellings of each user name, without a trailing `@`, by key.
+    pub users: BTreeMap<String, BTreeSet<String>>,
+    pub services: BTreeSet<ServiceName>,
+    /// Single addresses. A range is meant for whichever nodes are in it.
+    pub addresses: BTreeSet<IpAddr>,
+}
+
+impl Names {
+    pub fn of(policy: &str) -> Self {
+        let mut scanner = Scanner::new(quorumscale_util::text_file::without_mark(policy), &Default::default());
+        let mut names = Self::default();
+        while let Ok(Some(token)) = scanner.scan() {
+            match token {
+                Token::String(text) => names.add_string(&text),
+                // A rule that is commented out keeps its meaning until it is turned on again.
+                Token::CommentLine(text) | Token::CommentBlock(text) => {
+                    text.split('"').skip(1).step_by(2).for_each(|quoted| names.add_string(quoted));
+                }
+                _ => {}
+            }
+        }
+        names
+    }
+
+    pub fn contains(&self, key: &str) -> bool {
+        self.users.contains_key(key)
+            || self.services.contains(key)
+            || key.parse().is_ok_and(|address: IpAddr| self.addresses.contains(&address))
+    }
+
+    fn add_string(&mut self, text: &str) {
+        // An entry of an IP set starts with its operation.
+        let text = text.trim().trim_start_matches("add ").trim();
+        self.add(text);
+        if let Some((host, ports)) = text.rsplit_once(':')
+            && ports.bytes().all(|byte| byte.is_ascii_digit() || b"*,- ".contains(&byte))
+        {
+            self.add(host.trim_matches(['[', ']', ' ']));
+        }
+    }
+
+    fn add(&mut self, text: &str) {
+        if text.contains('@') {
+            self.users.entry(user_key(bare(text))).or_default().insert(bare(text).into());
+        } else if text.starts_with(ServiceName::PREFIX) {
+            self.services.extend(text.parse::<ServiceName>().ok());
+        } else {
+            let single = || text.parse::<IpNet>().ok().filter(|net| net.prefix_len() == net.max_prefix_len());
+            self.addresses.extend(text.parse::<IpAddr>().ok().or_else(|| single().map(|net| net.addr())));
+        }
+    }
+}
