@@ -22,6 +22,12 @@ const OWN_MACHINES = {
   comment: "People reach their own machines",
   value: { src: ["autogroup:member"], dst: ["autogroup:self"], ip: ["*"] },
 };
+// A rule from tagged machines to `*` would make every machine their peer, and peers keep their open connections.
+const BETWEEN_SERVERS = {
+  path: ["grants"],
+  comment: "Tagged machines reach each other",
+  value: { src: ["autogroup:tagged"], dst: ["autogroup:tagged"], ip: ["*"] },
+};
 const required = true;
 
 const isSsh = (/** @type {Values} */ { kind }) => kind === "ssh";
@@ -82,7 +88,7 @@ export async function addRule({
       name: "restrict",
       label: "Stop letting everyone reach everything",
       type: "switch",
-      hint: "Admins and tagged machines keep full access. Other users need a rule for any machine but their own.",
+      hint: "Admins keep full access, tagged machines reach each other, and users reach their own machines.",
     },
     NAME,
   ];
@@ -98,8 +104,8 @@ export async function addRule({
       // A first rule would otherwise deny everything else.
       let text = isUnrestricted(policy) ? insert(policy, [ALLOW_ALL]).text : policy;
       if (values.restrict === "true") text = restricted(text);
-      return insert(define(text, definitions), [...(values.restrict === "true" ? [OWN_MACHINES] : []), ...additions])
-        .text;
+      const kept = values.restrict === "true" ? [OWN_MACHINES, BETWEEN_SERVERS] : [];
+      return insert(define(text, definitions), [...kept, ...additions]).text;
     });
     return true;
   });
@@ -181,11 +187,7 @@ function portsOf({ ip }) {
 function restricted(policy) {
   return catchAlls(policy).reduce(
     (text, row) =>
-      setName(
-        setMember(text, [row.section, row.position], "src", ["autogroup:admin", "autogroup:tagged"]),
-        row,
-        "Admins and tagged machines reach everything",
-      ),
+      setName(setMember(text, [row.section, row.position], "src", ["autogroup:admin"]), row, "Admins reach everything"),
     policy,
   );
 }
