@@ -157,6 +157,8 @@ async fn only_targets_see_the_listed_groups() {
     db.omits(WHOIS, "group:ops").await;
     db.prints(WHOIS, "group:dev").await;
     cluster.cli(1, "users rename -i 1 --new-name carol");
+    cluster.cli(1, "users create alice");
+    cluster.cli(1, "policy rebind alice@ --force");
     db.omits(WHOIS, "group:").await;
 }
 

@@ -8,7 +8,7 @@ use quorumscale_api::route::V1;
 use serde_json::{Value, json};
 
 async fn all(context: &mut Context<'_>) -> Result<Vec<Namesake>, Error> {
-    let Namesakes { namesakes } = context.client()?.call("listing namesakes", V1::listNamesakes).await?;
+    let Namesakes { namesakes, .. } = context.client()?.call("listing namesakes", V1::listNamesakes).await?;
     Ok(namesakes)
 }
 

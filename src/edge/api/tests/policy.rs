@@ -209,3 +209,29 @@ async fn policy_over_the_body_limit_gets_a_remedy() {
     let (status, error) = send(&world.api, request).await.problem();
     assert!(status == 413 && error.contains("shorten the policy"), "{error}");
 }
+
+#[tokio::test]
+async fn namesake_is_reported_and_has_no_rules_until_a_rebind() {
+    let world = World::new();
+    let first = world.user("sam").await;
+    world.set_policy(json!({"groups": {"group:ops": ["sam@"]}})).await;
+    world.ok("DELETE", &format!("/user/{first}"), Value::Null).await;
+    let created = world.ok("POST", "/user", json!({"name": "sam"})).await;
+    assert!(created["warnings"][0].as_str().unwrap().contains("refers to a deleted user"), "{created}");
+    let members = async || world.ok("GET", "/groups", Value::Null).await["groups"][0]["members"].clone();
+    assert_eq!(members().await, json!({}));
+    assert_eq!(world.error("PATCH", "/groups/ops", json!({"add": ["sam"]})).await.0, 409);
+
+    let id = created["user"]["id"].as_str().unwrap();
+    let listed = world.ok("GET", "/policy/namesakes", Value::Null).await;
+    assert_eq!(
+        (&listed["namesakes"][0]["userId"], &listed["bindings"]["sam@"]),
+        (&json!(id), &json!(first.to_string()))
+    );
+    let stale = json!({"name": "sam@", "userId": first.to_string()});
+    assert_eq!(world.error("POST", "/policy/rebind", stale).await.0, 404);
+    world.ok("POST", "/policy/rebind", json!({"name": "sam@"})).await;
+    assert_eq!(members().await, json!({id: "sam"}));
+    assert_eq!(world.cluster.view().audit().next().unwrap().action, "policy.rebind");
+    assert_eq!(world.ok("GET", "/policy/namesakes", Value::Null).await["namesakes"], json!([]));
+}

@@ -8,10 +8,14 @@ use quorumscale_state::policy_names::{self, Rebind};
 use quorumscale_state::{Command, State as View, UserId};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 #[derive(Deserialize, JsonSchema, Serialize)]
 pub struct Namesakes {
     pub namesakes: Vec<Namesake>,
+    /// The ID of the user that a name in the policy refers to, for the names that another user has or that no one has
+    /// anymore. Email addresses are in lowercase.
+    pub bindings: BTreeMap<String, String>,
 }
 
 /// A user or service that the policy's rules for its name don't apply to.
@@ -38,7 +42,11 @@ pub fn all(view: &View) -> Namesakes {
         holder: found.holder,
         bound_to: found.bound_to,
     };
-    Namesakes { namesakes: policy_names::namesakes(view).into_iter().map(describe).collect() }
+    let names =
+        view.users().flat_map(|it| policy_names::former_names(view, it).chain(policy_names::foreign_names(view, it)));
+    let binding = |name: &str| Some((policy_names::user_key(name), policy_names::bound_user(view, name)?.to_string()));
+    let namesakes = policy_names::namesakes(view).into_iter().map(describe).collect();
+    Namesakes { namesakes, bindings: names.filter_map(binding).collect() }
 }
 
 /// Returns a warning for each of a user's names that the policy has bound to someone else.

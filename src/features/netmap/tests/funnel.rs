@@ -153,12 +153,11 @@ async fn withdrawal_reaches_both_sides() {
     let (id, user, closed) = (WEB, UserId(1), json!({"grants": []}));
     tailnet.write(policy(closed.clone(), &["funnel"])).await;
     let (mut web, mut ingress) = (tailnet.join(WEB).await.0, tailnet.join(INGRESS).await.0);
-    let rename = |name: &str| Command::RenameUser { id: user, name: name.into() };
     for (withdraw, restore) in [
         (run_funnel(&tailnet, WEB, false), run_funnel(&tailnet, WEB, true)),
         (policy(closed.clone(), &[]), policy(closed, &["funnel"])),
         (edit(FunnelEdit::Disable), enable()),
-        (rename("carol"), rename("alice")),
+        (Command::SetNodeOwner { id, user: UserId(2) }, Command::SetNodeOwner { id, user }),
         (Command::SetNodeExpiry { id, expiry: Expiry::Now }, Command::SetNodeExpiry { id, expiry: Expiry::Never }),
         (Command::SetNodeApproval { id, approved: false }, Command::SetNodeApproval { id, approved: true }),
         (Command::SetUserDisabled { user, disabled: true }, Command::SetUserDisabled { user, disabled: false }),

@@ -113,7 +113,7 @@ impl Match {
 }
 
 /// Returns the key for a user name without its trailing `@`. Email addresses are case-insensitive.
-fn user_key(name: &str) -> String {
+pub fn user_key(name: &str) -> String {
     if name.contains('@') { name.to_ascii_lowercase() } else { format!("{name}@") }
 }
 

@@ -6,18 +6,39 @@ import { confirm } from "../../ui/dialog.js";
 import { h } from "../../ui/dom.js";
 import { callout } from "../../ui/layout.js";
 import { notify } from "../../ui/toast.js";
+import { isNameOf } from "./names.js";
 
 /** @typedef {import("../../../api").V1["Namesake"]} Namesake */
 
 /**
- * Returns an empty list for a role that may not read the policy.
- * @returns {Promise<Namesake[]>}
+ * A rate limit on this request must not keep an admin from changing the policy.
+ * @returns {Promise<import("../../../api").V1["Namesakes"]>}
  */
-const namesakes = () =>
-  get("/policy/namesakes").then(
-    ({ namesakes }) => namesakes,
-    () => [],
-  );
+const load = () => get("/policy/namesakes").catch(() => ({ namesakes: [], bindings: {} }));
+
+/**
+ * Returns a test for whether a name in the policy refers to a user.
+ * @returns {Promise<(user: import("../../types").User, name: string) => boolean>}
+ */
+export async function loadMeanings() {
+  const bindings = new Map(Object.entries((await load()).bindings));
+  return (user, name) => {
+    const id = bindings.get(name) ?? bindings.get(name.endsWith("@") ? name : name.toLowerCase());
+    return id ? id === user.id : isNameOf(user, name);
+  };
+}
+
+/**
+ * Returns a warning for each reused name that a change adds, because it doesn't mean its current holder.
+ * @param {string} before
+ * @param {string} after
+ */
+export async function addedNamesakes(before, after) {
+  /** @type {(text: string, name: string) => number} */
+  const uses = (text, name) => text.toLowerCase().split(`"${name.toLowerCase()}`).length;
+  const added = (await load()).namesakes.filter(({ name }) => uses(after, name) > uses(before, name));
+  return added.map(({ text }) => callout("warn", "Reused name", `${text}. Rebind it on the Access policy page.`));
+}
 
 /** @param {Namesake} namesake */
 async function rebind({ name, userId, text }) {
@@ -32,7 +53,7 @@ async function rebind({ name, userId, text }) {
 
 /** @param {boolean} canRebind */
 export async function namesakeWarnings(canRebind) {
-  return (await namesakes()).map((namesake) => {
+  return (await load()).namesakes.map((namesake) => {
     const button = writeButton("Rebind the name", async () => {
       if (await rebind(namesake)) warning.remove();
     });

@@ -11,6 +11,7 @@ import { callout } from "../../ui/layout.js";
 import { notify } from "../../ui/toast.js";
 import { activePolicy } from "./active.js";
 import { lineDiff } from "./diff.js";
+import { addedNamesakes } from "./namesakes.js";
 
 /** @typedef {import("./types").DiffLine} DiffLine */
 
@@ -32,8 +33,9 @@ export function skipIfLimited(error) {
  * @param {{ title: string, action: string, before: string, after: string, hasConflict?: boolean }} change
  */
 export async function review({ title, action, before, after, hasConflict }) {
-  const [warning, results, comparison] = await Promise.all([
+  const [warning, namesakes, results, comparison] = await Promise.all([
     externalWarning(),
+    addedNamesakes(before, after),
     request("POST", "/policy/test", { policy: after }).catch(skipIfLimited),
     request("POST", "/policy/compare", { policy: after }).catch(skipIfLimited),
   ]);
@@ -41,6 +43,7 @@ export async function review({ title, action, before, after, hasConflict }) {
     title,
     (close) => [
       warning,
+      namesakes,
       hasConflict && callout("warn", "", "This replaces a version that someone else saved while you were editing."),
       comparison
         ? accessChanges(comparison)

@@ -5,7 +5,8 @@ import { form } from "../../ui/form.js";
 import { member, syntaxTree, valueOf } from "../policy/hujson.js";
 import { insert } from "../policy/insert.js";
 import { setItems } from "../policy/modify.js";
-import { isNameOf, policyName } from "../policy/names.js";
+import { policyName } from "../policy/names.js";
+import { loadMeanings } from "../policy/namesakes.js";
 import { editablePolicy, savePolicy } from "../policy/save.js";
 
 /** @param {import("../../types").User} user */
@@ -13,7 +14,8 @@ export async function editGroups(user) {
   const before = await editablePolicy();
   /** @type {Record<string, string[] | null>} */
   const groups = valueOf(before, member(syntaxTree(before).root, "groups")) ?? {};
-  const isUser = (/** @type {string} */ name) => isNameOf(user, name);
+  const means = await loadMeanings();
+  const isUser = (/** @type {string} */ name) => means(user, name);
   const { users } = await get(`/user/search?id=${user.id}`);
   const current = Object.keys(groups).filter(
     (group) => groups[group]?.some(isUser) && users[0]?.groups?.includes(group),

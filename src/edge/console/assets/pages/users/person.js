@@ -13,7 +13,8 @@ import { fetchEntries } from "../audit/filters.js";
 import { timeline } from "../audit/timeline.js";
 import { machineTable } from "../machines/summary.js";
 import { definedNames } from "../policy/hujson.js";
-import { isNameOf, policyName, searchName } from "../policy/names.js";
+import { policyName, searchName } from "../policy/names.js";
+import { loadMeanings } from "../policy/namesakes.js";
 import { editablePolicy } from "../policy/save.js";
 import { nameList } from "../policy/tables.js";
 import { accessHistory, accessSection } from "./access.js";
@@ -31,11 +32,12 @@ const BACK = { label: "Users", href: "#/users" };
 async function load(app, id) {
   const [summary] = /^\d+$/.test(id) ? (await get(`/user/search?id=${id}`)).users : [];
   if (!summary) return null;
-  const [machines, owned, policy, records] = await Promise.all([
+  const [machines, owned, policy, records, means] = await Promise.all([
     get(`/machines?userId=${id}&limit=${LIMIT}`),
     app.session.role === "admin" ? get(`/user/${id}/assets`) : null,
     editablePolicy(),
     fetchEntries({ resource: `user:${id}` }, LIMIT, null),
+    loadMeanings(),
   ]);
   return {
     summary,
@@ -43,6 +45,7 @@ async function load(app, id) {
     credentials: owned?.assets.filter((asset) => !asset.id.startsWith("node:")),
     policy,
     records,
+    means,
   };
 }
 
@@ -61,14 +64,14 @@ export async function personPage(app, id) {
           page,
           pageHeader({ title: "User not found", description: "They may have been deleted or merged.", back: BACK }),
         );
-      const { summary, machines, credentials, policy, records } = data;
+      const { summary, machines, credentials, policy, records, means } = data;
       const { user, access, groups } = summary;
       const defined = definedNames(policy, "groups");
       /** @param {string[]} names */
       const subject = (names) => ({
         name: policyName(user),
         matches: (/** @type {string} */ name) =>
-          isNameOf(user, name) ||
+          means(user, name) ||
           [`autogroup:${access.role}`, user.email.replace(/.*@/, "user:*@"), ...names].includes(name),
       });
       show(
