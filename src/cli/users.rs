@@ -40,7 +40,7 @@ pub(super) const EXAMPLES: &[&str] = &[
     "users set-end-date dan 90d",
     "users offboard dan --dry-run",
     "users orphans",
-    "users adopt oauth-client:CLIENT_ID",
+    "users adopt scim-token:example.org",
     "users move-provider --from https://old.example.com --to https://id.example.com --dry-run",
 ];
 

@@ -542,6 +542,7 @@ async fn onboarding_and_offboarding() {
     for name in ["alice", "robert"] {
         cluster.create_user(1, name);
     }
+    cluster.cli(1, "preauthkeys create --user 1 --reusable");
     Page::open("docs/guides/accounts.md").with(&cluster).finish().await;
 }
 

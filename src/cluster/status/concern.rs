@@ -49,7 +49,7 @@ pub enum Concern {
     /// Offline alerts or the cleanup of absent nodes cannot do what their settings ask for.
     OfflineNodes,
     OidcRefresh,
-    /// A SCIM token is suspended, or the upgrade is about to suspend credentials.
+    /// A SCIM token is suspended, the upgrade is about to suspend credentials, or a leaver has a second user.
     OrphanedCredentials,
     OtherSecret,
     Outside,

@@ -132,17 +132,21 @@ impl<'v> Change<'v> {
 
     fn credentials(&self, view: &State) -> Vec<Option<String>> {
         let named = |asset: Asset| format!("{} ({})", asset.id, asset.name);
-        let leavers = || self.users.iter().chain(&self.disabled);
-        let known = leavers().flat_map(|user| suspension::depending_on(view, user));
+        let duplicates: Vec<_> = self.disabled.iter().flat_map(|user| local_user::duplicates(view, user)).collect();
+        let known = self
+            .users
+            .iter()
+            .chain(&self.disabled)
+            .chain(&duplicates)
+            .flat_map(|user| suspension::depending_on(view, user));
         // Deleting a user revokes their API keys.
         let known = known.filter(|asset| self.users.is_empty() || !matches!(asset.id, AssetId::ApiKey(_)));
-        let duplicates = self.disabled.iter().flat_map(|user| local_user::duplicates(view, user));
-        let nodes = self.disabled.iter().flat_map(|user| view.nodes_of_user(user.id));
+        let nodes = self.disabled.iter().chain(&duplicates).flat_map(|user| view.nodes_of_user(user.id));
         let created =
             self.revoked.iter().filter(|_| view.has_current_rules()).flat_map(|id| chain::descendants(view, id));
         let mut sentences = vec![
             listing("These nodes lose access", nodes.map(|node| &node.given_name)),
-            listing("Also disables these users, who have the same address", duplicates.map(|user| &user.name)),
+            listing("Also disables these users, who have the same address", duplicates.iter().map(|user| &user.name)),
         ];
         // Each of these may be a program that stops, so none is left out.
         sentences.extend(known.map(|it| Some(format!("Suspends {} until an admin adopts it.", named(it)))));

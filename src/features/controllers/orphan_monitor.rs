@@ -1,9 +1,9 @@
-//! Reports in `cluster status` the suspensions that an admin may not expect.
+//! Reports in `cluster status` what leavers have left behind that an admin may not expect.
 
 use quorumscale_cluster::{Cluster, Concern};
 use quorumscale_state::State;
 use quorumscale_state::people::assets::AssetId;
-use quorumscale_state::people::{directory, suspension};
+use quorumscale_state::people::{directory, local_user, suspension};
 use std::time::Duration;
 
 /// Listing the credentials scans all of them.
@@ -13,12 +13,29 @@ const INTERVAL: Duration = Duration::from_secs(3);
 pub async fn run(cluster: Cluster) {
     let mut applied = cluster.applied();
     loop {
-        cluster.report(Concern::OrphanedCredentials, problem(&cluster.view()));
+        let view = cluster.view();
+        cluster.report(Concern::OrphanedCredentials, problem(&view).or_else(|| second_user(&view)));
+        drop(view);
         if applied.changed().await.is_err() {
             return std::future::pending().await;
         }
         tokio::time::sleep(INTERVAL).await;
     }
+}
+
+/// Finds someone who was disabled as a local user, but still has a user from a provider. Earlier releases allowed that.
+fn second_user(view: &State) -> Option<String> {
+    let mut disabled = view
+        .users()
+        .filter(|user| user.suspended && user.provider_id.is_empty() && directory::user(view, user.id).is_none());
+    disabled.find_map(|user| {
+        let other = *local_user::duplicates(view, user).first()?;
+        Some(format!(
+            "user {} is disabled, but user {} has the same address: offboard the second if they have left, or else \
+             delete the first",
+            user.id, other.id
+        ))
+    })
 }
 
 fn problem(view: &State) -> Option<String> {

@@ -103,7 +103,9 @@ async fn offboarding_revokes_or_transfers_everything() {
         assert!(results.contains(line), "{line}: {results}");
     }
     assert_eq!(cluster.nodes(1).len(), 2);
-    assert_eq!([count("robert"), count("carol")], [0, 2]);
+    assert_eq!([count("robert"), count("carol")], [1, 2], "robert still knows the webhook's secret");
+    assert!(cluster.cli(1, "users adopt webhook:1").starts_with("hskey-webhook-"));
+    assert_eq!(count("robert"), 0);
     cluster.cli(1, "users enable --name robert");
     assert!(!bob.is_signed_in().await);
     assert_eq!(sign_in(&cluster, 1, json!({"name": "robert", "password": PASSWORD})).await.status, 401);
@@ -148,7 +150,7 @@ async fn approved_user_links_both_logins() {
     let (cluster, provider) = with_provider().await;
     cluster.cli(1, "settings set users.approval true");
     cluster.set_policy(1, POLICY);
-    let local = Person::invite(&cluster, "ali --email alice@example.com").await;
+    let local = Person::invite(&cluster, "ali --email ali@example.com").await;
     cluster.cli(1, &format!("access approve {}", local.request_access(&cluster, "1h").await));
     let users = || cluster.json(1, &["users", "list"]).as_array().unwrap().len();
     let report = single_sign_on(&cluster, &provider, "login/test", "alice").await.body;

@@ -46,6 +46,8 @@ struct Credential {
     text: String,
     granted: Rights,
     user: Option<usize>,
+    /// The credential that created this one.
+    issuer: Option<usize>,
     revoked: bool,
 }
 
@@ -59,6 +61,7 @@ struct User {
 struct AuthKey {
     text: String,
     user: usize,
+    issuer: usize,
     by_member: bool,
     preapproved: bool,
     expired: bool,
@@ -89,8 +92,14 @@ impl Model {
     async fn new(seed: u64) -> Self {
         let world = World::new();
         let text = text(&world.ok("POST", "/apikey", json!({})).await, "/apiKey");
-        let root =
-            Credential { kind: Kind::ApiKey, text, granted: Rights::Role(Role::Admin), user: None, revoked: false };
+        let root = Credential {
+            kind: Kind::ApiKey,
+            text,
+            granted: Rights::Role(Role::Admin),
+            user: None,
+            issuer: None,
+            revoked: false,
+        };
         let users = [Role::Admin, Role::Member, Role::NetworkAdmin].map(|role| User { role, ..User::default() });
         for (number, user) in users.iter().enumerate() {
             world.set_access(world.user(&format!("user{number}")).await, user.role, false).await;
@@ -104,6 +113,20 @@ impl Model {
         !self.users[user].refused_by_provider && !self.users[user].disabled_by_admin
     }
 
+    /// Returns a credential and those that it was created with.
+    fn chain(&self, credential: usize) -> impl Iterator<Item = usize> {
+        std::iter::successors(Some(credential), |at| self.credentials[*at].issuer)
+    }
+
+    fn person(&self, credential: usize) -> Option<usize> {
+        self.chain(credential).find_map(|at| self.credentials[at].user)
+    }
+
+    /// Returns true if the person behind a credential still has a role.
+    fn is_backed(&self, credential: usize, role: Role) -> bool {
+        self.person(credential).is_none_or(|user| self.is_enabled(user) && self.users[user].role >= role)
+    }
+
     fn rights(&self, credential: usize) -> Option<Rights> {
         let Credential { kind, granted, user, revoked, .. } = &self.credentials[credential];
         if *revoked || user.is_some_and(|user| !self.is_enabled(user)) {
@@ -111,6 +134,7 @@ impl Model {
         }
         match (kind, *granted, user.map(|user| self.users[user].role)) {
             (Kind::UserSession, _, role) => role.map(Rights::Role),
+            (Kind::Token(_), ..) if !self.is_backed(credential, Role::Admin) => None,
             (Kind::ApiKey, _, Some(Role::Member)) => None,
             (Kind::ApiKey, Rights::Role(own), Some(of_user)) => Some(Rights::Role(own.min(of_user))),
             _ => Some(*granted),
@@ -168,8 +192,8 @@ impl Model {
         (expected == 200).then(|| response.json())
     }
 
-    fn add(&mut self, kind: Kind, text: String, granted: Rights, user: Option<usize>) {
-        self.credentials.push(Credential { kind, text, granted, user, revoked: false });
+    fn add(&mut self, kind: Kind, text: String, granted: Rights, user: Option<usize>, issuer: Option<usize>) {
+        self.credentials.push(Credential { kind, text, granted, user, issuer, revoked: false });
     }
 
     async fn step(&mut self) {
@@ -197,7 +221,7 @@ impl Model {
         let session = self.world.session_of(user_id(user)).await;
         assert_eq!(session.is_some(), self.is_enabled(user));
         if let Some(Secret::Cookie(text)) = session {
-            self.add(Kind::UserSession, text, Rights::Role(Role::Member), Some(user));
+            self.add(Kind::UserSession, text, Rights::Role(Role::Member), Some(user), None);
         }
     }
 
@@ -218,7 +242,13 @@ impl Model {
 
     async fn create_api_key(&mut self, caller: usize, role: Role) {
         if let Some(key) = self.call(("API key", caller), is_admin, "POST /apikey", json!({"role": role})).await {
-            self.add(Kind::ApiKey, text(&key, "/apiKey"), Rights::Role(role), self.credentials[caller].user);
+            self.add(
+                Kind::ApiKey,
+                text(&key, "/apiKey"),
+                Rights::Role(role),
+                self.credentials[caller].user,
+                Some(caller),
+            );
         }
     }
 
@@ -228,7 +258,7 @@ impl Model {
                 self.call(("link", parent), is_admin, "POST /console/links", json!({"role": role})).await
         {
             let kind = Kind::Derived { parent, is_link: true };
-            self.add(kind, text(&link, "/key"), Rights::Role(role), self.credentials[parent].user);
+            self.add(kind, text(&link, "/key"), Rights::Role(role), self.credentials[parent].user, Some(parent));
         }
     }
 
@@ -243,7 +273,7 @@ impl Model {
         let (Ok(Secret::Cookie(text)), Some(rights)) = (session, rights) else { return };
         let parent = if let Kind::Derived { parent, .. } = kind { parent } else { with };
         self.credentials[with].revoked = parent != with;
-        self.add(Kind::Derived { parent, is_link: false }, text, rights, user);
+        self.add(Kind::Derived { parent, is_link: false }, text, rights, user, Some(parent));
     }
 
     async fn create_oauth_client(&mut self, caller: usize) {
@@ -256,7 +286,7 @@ impl Model {
         let body = json!({"keyType": "client", "scopes": [scope]});
         if let Some(client) = self.call(("OAuth client", caller), allows, &format!("POST {KEYS}"), body).await {
             let Ok(Secret::Bearer(token)) = token(&self.api, &text(&client, "/key")).await else { panic!("no token") };
-            self.add(Kind::Token(text(&client, "/id")), token, Rights::Scope(scope), None);
+            self.add(Kind::Token(text(&client, "/id")), token, Rights::Scope(scope), None, Some(caller));
         }
     }
 
@@ -277,7 +307,17 @@ impl Model {
             is_admin(rights)
                 || is_client && (rights == Rights::Scope("all") || is_peer && rights == Rights::Scope("oauth_keys"))
         };
-        self.credentials[target].revoked = self.call(("revoke", caller), allows, &request, body).await.is_some();
+        if self.call(("revoke", caller), allows, &request, body).await.is_none() {
+            return;
+        }
+        let is_sign_out = matches!(kind, Kind::UserSession) && self.person(caller) == self.person(target);
+        let is_below = |at, ancestor| self.chain(at).any(|it| it == ancestor);
+        let ends = |at| !is_sign_out && is_below(at, target) && !(is_below(caller, target) && is_below(at, caller));
+        let ended: Vec<_> = (0..self.credentials.len()).map(ends).collect();
+        for (at, credential) in self.credentials.iter_mut().enumerate() {
+            credential.revoked |= at == target || ended[at];
+        }
+        self.auth_keys.iter_mut().for_each(|key| key.expired |= ended[key.issuer]);
     }
 
     /// Returns true if the caller is this user, signed in as a member.
@@ -296,14 +336,27 @@ impl Model {
             let body = json!({"id": key["preAuthKey"]["id"]});
             expired = self.call(("expire key", caller), |_| true, "POST /preauthkey/expire", body).await.is_some();
         }
-        self.auth_keys.push(AuthKey { text: text(&key, "/preAuthKey/key"), user, by_member, preapproved, expired });
+        self.auth_keys.push(AuthKey {
+            text: text(&key, "/preAuthKey/key"),
+            user,
+            issuer: caller,
+            by_member,
+            preapproved,
+            expired,
+        });
     }
 
     async fn log_in_with_auth_key(&mut self) {
         let Some(key) = self.auth_keys.choose(&mut self.rng) else { return };
         let is_barred = key.by_member && self.nodes.get(&key.user).is_some_and(|node| node.expired_by_admin);
         let outcome = self.world.log_in(key.user as u8, &key.text).await;
-        assert_eq!(outcome.is_ok(), !key.expired && self.is_enabled(key.user) && !is_barred, "{outcome:?}");
+        let is_own = self.person(key.issuer) == Some(key.user) && !key.preapproved;
+        let is_backed = self.is_backed(key.issuer, if is_own { Role::Member } else { Role::Admin });
+        assert_eq!(
+            outcome.is_ok(),
+            !key.expired && self.is_enabled(key.user) && is_backed && !is_barred,
+            "{outcome:?}"
+        );
         self.seen.insert((if is_barred { "barred login" } else { "login" }, if outcome.is_ok() { 200 } else { 403 }));
         if let Ok(Done::Node(id)) = outcome {
             let unapproved = self.nodes.get(&key.user).is_some_and(|node| node.unapproved);

@@ -1,6 +1,7 @@
 //! Built-in accounts. Replicas check passwords and signatures, and the state machine consumes the one-time values.
 
-use super::{audited, find, invites, merge, throttle};
+use super::local_user::BeforeLink;
+use super::{audited, edit_person, find, invites, merge, throttle};
 use crate::apply::{Edited, Transaction};
 use crate::credential::console;
 use crate::table::Accounts;
@@ -151,7 +152,14 @@ impl AccountEdit {
             }
             Self::Link { from, into, proof } => {
                 consume(txn, *into, proof)?;
-                merge::merge(txn, *from, *into)
+                let User { email, access, provider_id, .. } = find(txn, *into)?;
+                let merged = merge::merge(txn, *from, *into)?;
+                if txn.has_current_rules() && provider_id.is_empty() {
+                    edit_person(txn, *into, |person| {
+                        person.before_link = Some(BeforeLink { email, role: access.role })
+                    });
+                }
+                Ok(merged)
             }
         }
     }

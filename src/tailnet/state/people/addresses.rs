@@ -28,7 +28,8 @@ pub struct Provider {
     pub trusts_usernames: Option<bool>,
     /// Those of the command's addresses that are in `allowed_domains`, `allowed_users` or `roles`, in lowercase.
     pub listed: BTreeSet<String>,
-    /// Whether the login's email address is accepted although the provider has not verified it.
+    /// Whether the login's email address is accepted although the provider has not verified it. The previous
+    /// release ignores this, and stores nothing that depends on it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_email_unverified: bool,
 }

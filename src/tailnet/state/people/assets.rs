@@ -166,9 +166,12 @@ impl AssetId {
         if is_federated { Self::FederatedIdentity(id.into()) } else { Self::OauthClient(id.into()) }
     }
 
-    /// Returns true if knowing a secret is enough to use this.
+    /// Returns true if this has a secret that its creator was shown.
     pub fn has_secret(&self) -> bool {
-        matches!(self, Self::AuthKey(_) | Self::ApiKey(_) | Self::OauthClient(_) | Self::ScimToken(_))
+        matches!(
+            self,
+            Self::AuthKey(_) | Self::ApiKey(_) | Self::OauthClient(_) | Self::ScimToken(_) | Self::Webhook(_)
+        )
     }
 
     /// Identifies the record among those of all tables.

@@ -5,7 +5,8 @@ use super::issuance::{self, Issuance};
 use crate::apply::{Edited, Rank, Transaction};
 use crate::credential::{console, keys};
 use crate::{
-    Actor, ApiKeyId, AuditAuthor, AuditTarget, Command, Credential, Done, FederationEdit, Refused, State, audit,
+    Actor, ApiKeyId, AuditAuthor, AuditTarget, Command, ConsoleSessionKind, Credential, Done, FederationEdit, Refused,
+    Role, State, audit,
 };
 use std::collections::BTreeSet;
 
@@ -47,22 +48,30 @@ pub(super) fn follow(txn: &mut Transaction, command: &Command) -> Result<(), Ref
         Command::ExpireApiKey { id } | Command::DeleteApiKey { id } => AssetId::ApiKey(*id),
         Command::DeleteOauthClient { id } => AssetId::OauthClient(id.clone()),
         Command::EditFederatedIdentity { id, edit: FederationEdit::Delete } => AssetId::FederatedIdentity(id.clone()),
-        Command::EndConsoleSession { id } if txn.rank == Rank::Admin => AssetId::Session(id.clone()),
+        Command::EndConsoleSession { id } if txn.rank == Rank::Admin && !is_callers_own(txn, id) => {
+            AssetId::Session(id.clone())
+        }
         _ => return Ok(()),
     };
     let caller = match &txn.caller.credential {
         Some(Credential::ApiKey(id, _)) => Some(AssetId::ApiKey(*id)),
         Some(Credential::Token(token, _)) => Some(AssetId::client(&token.client)),
-        Some(Credential::Session(id, _)) => Some(AssetId::Session(id.clone())).filter(|own| *own == revoked),
+        Some(Credential::Session(id, _)) => Some(AssetId::Session(id.clone())),
         Some(Credential::Verified(_)) | None => None,
     };
     let mut ended = descendants(txn, &revoked);
-    // A successor can also revoke its predecessor. The caller's own ancestors are never among its descendants.
-    if let Some(caller) = caller.filter(|own| *own == revoked || ended.iter().any(|asset| asset.id == *own)) {
+    // A successor can also revoke its predecessor.
+    if let Some(caller) = caller.filter(|own| !ended.is_empty() && rows(txn, &revoked).contains(&own.row())) {
         let spared = rows(txn, &caller);
         ended.retain(|asset| !spared.contains(&asset.id.row()));
     }
     revoke_all(txn, ended).map(drop)
+}
+
+/// Returns true if a person is only signing out of another browser.
+fn is_callers_own(txn: &Transaction, session: &str) -> bool {
+    let own = Issuance::by_caller(txn).0.person.map(ConsoleSessionKind::Member);
+    txn.before().console_session(session).is_some_and(|session| Some(session.kind) == own)
 }
 
 /// Expires an API key with all its descendants, even if it is the caller's own or was deleted.
@@ -98,8 +107,9 @@ pub(crate) fn recover(txn: &mut Transaction) {
         };
         let is_unlinked = issuance::of(txn, &id).is_none_or(|issuance| issuance.issuers.is_empty());
         // An API key would stop at once, without the notice that the others get.
-        let is_usable =
-            |issuer: &AssetId| !matches!(id, AssetId::ApiKey(_)) || issuance::role_limit(txn, issuer).is_some();
+        let is_usable = |issuer: &AssetId| {
+            !matches!(id, AssetId::ApiKey(_)) || issuance::role_limit(txn, issuer) == Some(Role::Admin)
+        };
         if let Some(issuer) =
             issuer.filter(|it| is_unlinked && is_usable(it) && super::suspension::is_adoptable(txn, &id))
         {
@@ -107,6 +117,7 @@ pub(crate) fn recover(txn: &mut Transaction) {
             issuance::edit(txn, &id, |own| {
                 own.person = own.person.or(inherited.person);
                 own.people.extend(inherited.people);
+                own.demoted.extend(inherited.demoted);
                 own.issuers = inherited.issuers;
             });
         }

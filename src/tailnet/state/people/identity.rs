@@ -24,6 +24,7 @@ const MAX_MERGES: usize = 20;
 pub(crate) fn log_in(txn: &mut Transaction, login: &ProviderUser, providers: &[Provider]) -> Outcome {
     let id = &login.provider_id;
     let vouched = Addresses::for_login(txn, providers, id).vouched(login);
+    let proven = Addresses::for_login(txn, providers, id).proven(login);
     if let Some(user) = awaited(txn, id, &vouched) {
         assign(txn, user, id)?;
     }
@@ -32,11 +33,12 @@ pub(crate) fn log_in(txn: &mut Transaction, login: &ProviderUser, providers: &[P
     }
     if let Some((user, record)) = provisioned_user(txn, id, &vouched)
         && may_link(txn, user, record, id)
+        && (person(txn, user.id).roles.is_none() || evidence(txn, record, id, &proven).is_some())
     {
         let user = user.id;
         assign(txn, user, id)?;
     }
-    local_user::link_login(txn, login, providers)?;
+    local_user::link_login(txn, id, &proven)?;
     let is_same = |user: &User, record: Option<&DirectoryUser>| {
         user.provider_id == *id
             || vouched.iter().any(|address| user.has_label(address))
@@ -118,7 +120,7 @@ fn may_link(state: &State, user: &User, record: &DirectoryUser, identity: &str) 
     // A mistyped address must not give one person's nodes or account another's rights.
     let Some(login) = state.user_by_provider_id(identity) else { return is_certain || !record.content.was_readdressed };
     // A deactivation must get through, whatever the merge loses.
-    (is_certain || !is_in_use(state, user))
+    (is_certain || !is_in_use(state, user) && person(state, user.id).roles.is_none())
         && (!record.content.profile.is_active || merge::is_lossless(state, user, login))
 }
 

@@ -1,12 +1,11 @@
 //! Single-use invitations to create a built-in account.
 
-use super::{Rewind, accounts, audited, directory, find, has_lost_admin_role, renaming, suspension};
+use super::{Rewind, accounts, audited, find, has_lost_admin_role, local_user, renaming, suspension};
 use crate::apply::{Edited, Transaction};
 use crate::credential::console;
 use crate::table::{UserInvites, Users};
 use crate::{Done, Limit, Missing, Refused, Role, State, Time, User, UserConflict, UserId, user};
 use serde::{Deserialize, Serialize};
-use std::sync::Arc;
 use std::time::Duration;
 
 const LIFETIME: Duration = Duration::from_secs(7 * 24 * 60 * 60);
@@ -106,6 +105,7 @@ fn create(txn: &mut Transaction, inviter: Option<UserId>, new: &NewInvite) -> Re
         accounts::delete(txn, user);
         if txn.has_current_rules() {
             suspension::after_reset(txn, &find(txn, user)?)?;
+            local_user::undo_link(txn, user)?;
         }
     } else if accounts::get(txn, user).is_some() {
         return Err(UserConflict::HasAccount(name.clone()).into());
@@ -126,13 +126,7 @@ fn find_or_create_user(txn: &mut Transaction, new: &NewInvite) -> Result<User, R
         let candidates = txn.users().filter(|user| user.has_label(&new.name));
         candidates.min_by_key(|user| accounts::get(txn, user.id).is_none())
     };
-    // The person may have arrived under another name already.
-    let arrived = || {
-        let has_arrived = |user: &&Arc<User>| !user.provider_id.is_empty() || directory::user(txn, user.id).is_some();
-        let holders = txn.users().filter(|user| user.email.eq_ignore_ascii_case(&new.email) && !new.email.is_empty());
-        holders.filter(|_| txn.has_current_rules() && !new.resets).find(has_arrived)
-    };
-    let Some(user) = txn.user_by_name(&new.name).or_else(labeled).or_else(arrived).map(|user| User::clone(user)) else {
+    let Some(user) = txn.user_by_name(&new.name).or_else(labeled).map(|user| User::clone(user)) else {
         if new.resets {
             return Err(Refused::UserNotFound);
         }

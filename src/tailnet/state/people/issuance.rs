@@ -370,7 +370,12 @@ fn revoke_known(txn: &mut Transaction, before: &User, person: &Person) -> Result
         AssetId::ApiKey(_) => is_deleted,
         _ => false,
     };
-    for asset in assets::owned(txn, before).into_iter().filter(ends).chain(assets::readable(txn, before, person)) {
+    let has_current_rules = txn.has_current_rules();
+    let revoked = assets::owned(txn, before).into_iter().filter_map(|asset| match asset.id {
+        AssetId::Share(id) if has_current_rules => Some(assets::Asset { id: AssetId::ShareLink(id), ..asset }),
+        _ => Some(asset).filter(ends),
+    });
+    for asset in revoked.chain(assets::readable(txn, before, person)) {
         if !new_rows.contains(&asset.id.row()) {
             asset.id.revoke(txn)?;
         }

@@ -3,14 +3,16 @@
 //! The evidence is their address, from a source that is trusted with it. Where that is not enough, or a merge would
 //! lose something, the two users remain, and blocking one blocks both.
 
-use super::addresses::{self, Addresses, Provider};
+use super::addresses;
 use super::admission::{self, Exclusion};
-use super::directory::{self, DirectoryUser};
-use super::{audited, edit_person, end_date, find, identity, merge, person};
+use super::assets::AssetId;
+use super::directory::{self, DirectoryUser, LinkBy};
+use super::issuance::Issuance;
+use super::{audited, edit_person, end_date, find, identity, merge, person, suspension};
 use crate::apply::{Edited, Transaction};
 use crate::credential::console;
-use crate::table::Users;
-use crate::{ProviderUser, Refused, Role, State, User, UserConflict, UserId, user};
+use crate::table::{RefreshTokens, Users};
+use crate::{Refused, Role, State, User, UserAccess, UserConflict, UserId, user};
 use serde::{Deserialize, Serialize};
 
 /// The two sources of a linked user's role. They have the higher one, so that a first login doesn't demote an admin.
@@ -31,9 +33,9 @@ fn holder(state: &State, all: &[String]) -> Option<User> {
     holders.find(|user| is_free(user) && !user.suspended).filter(|_| state.has_current_rules()).cloned()
 }
 
-pub(super) fn link_login(txn: &mut Transaction, login: &ProviderUser, providers: &[Provider]) -> Result<(), Refused> {
-    let id = &login.provider_id;
-    let Some(local) = holder(txn, &Addresses::for_login(txn, providers, id).proven(login)) else { return Ok(()) };
+/// Gives a login's identity to the local user who has one of the addresses that it proves.
+pub(super) fn link_login(txn: &mut Transaction, id: &str, proven: &[String]) -> Result<(), Refused> {
+    let Some(local) = holder(txn, proven) else { return Ok(()) };
     match txn.user_by_provider_id(id).map(|user| user.id) {
         Some(second) => join(txn, &local, second).map(drop),
         None => {
@@ -49,15 +51,20 @@ pub(super) fn link_record(
     found: Option<UserId>,
     record: &DirectoryUser,
 ) -> Result<Option<UserId>, Refused> {
-    let Some(local) = holder(txn, &addresses_in(txn, record)) else { return Ok(found) };
+    let may_link = txn.tables.directories[&record.domain].link_by == LinkBy::Email
+        && suspension::excused(txn, &AssetId::ScimToken(record.domain.clone())).is_empty();
+    let Some(local) = holder(txn, &addresses_in(txn, record)).filter(|_| may_link) else { return Ok(found) };
     let Some(id) = found else {
         set_roles(txn, local.id, local.access.role, Role::Member);
         return Ok(Some(local.id));
     };
-    // A mistyped change of address must not merge two people.
     let user = find(txn, id)?;
-    let is_new = directory::user(txn, id).is_none() || user.provider_id.is_empty() && !identity::is_in_use(txn, &user);
-    if is_new { join(txn, &local, id).map(Some) } else { Ok(found) }
+    // Neither a mistyped change of address nor a login's unverified one must merge two people.
+    let is_same = match (directory::user(txn, id), user.provider_id.is_empty()) {
+        (None, is_unlinked) => is_unlinked || identity::has_subject(txn, record, &user),
+        (Some(_), is_unlinked) => is_unlinked && !identity::is_in_use(txn, &user),
+    };
+    if is_same { join(txn, &local, id).map(Some) } else { Ok(found) }
 }
 
 /// Returns the addresses in a record that its directory is trusted with.
@@ -128,19 +135,49 @@ pub fn duplicates<'s>(state: &'s State, user: &User) -> Vec<&'s User> {
     if is_local(state, user) || !user.provider_id.is_empty() && state.used_providers().len() <= 1 {
         own.extend([user.name.clone(), user.email.clone()]);
     }
+    own.retain(|address| address.contains('@') && state.has_current_rules());
+    if own.is_empty() {
+        return Vec::new();
+    }
     let has_address = |other: &User| {
         let of_record = directory::user(state, other.id).map(|it| &it.content.profile.email);
         let is_shared = |it: &String| other.has_label(it) || of_record.is_some_and(|own| own.eq_ignore_ascii_case(it));
-        own.iter().any(|address| address.contains('@') && is_shared(address))
+        own.iter().any(is_shared)
     };
-    let others = state.users().map(AsRef::as_ref).filter(|it| state.has_current_rules() && !it.suspended);
+    let others = state.users().map(AsRef::as_ref).filter(|it| !it.suspended);
     others.filter(|other| has_address(other) && is_local(state, other) != is_local(state, user)).collect()
 }
 
-pub(super) fn block_duplicates(txn: &mut Transaction, user: &User) {
-    for id in duplicates(txn, user).iter().map(|other| other.id).collect::<Vec<_>>() {
+/// Disables a user's duplicates, and returns them. An admin who removes their own duplicate keeps their access.
+pub(super) fn block_duplicates(txn: &mut Transaction, user: &User) -> Vec<User> {
+    let admin = Issuance::by_caller(txn).0.person;
+    let blocked: Vec<_> = duplicates(txn, user).into_iter().filter(|it| Some(it.id) != admin).cloned().collect();
+    for User { id, .. } in blocked.iter().cloned() {
         user::set_disabled(txn, id, true).expect("the user should exist");
         directory::keep_disabled(txn, id);
         end_date::keep_disabled(txn, id);
     }
+    blocked
+}
+
+/// A local user's profile from before their password linked a login to it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct BeforeLink {
+    pub email: String,
+    pub role: Role,
+}
+
+/// Removes a login that an intruder may have linked with the user's password. A directory's record vouches for its own.
+pub(super) fn undo_link(txn: &mut Transaction, id: UserId) -> Result<(), Refused> {
+    let Some(BeforeLink { email, role }) = person(txn, id).before_link.filter(|_| directory::user(txn, id).is_none())
+    else {
+        return Ok(());
+    };
+    let user = find(txn, id)?;
+    let email = if addresses::check_free(txn, Some(&user), &email).is_ok() { email } else { String::new() };
+    let ((provider, provider_id), access) = (Default::default(), UserAccess { role, ..UserAccess::default() });
+    txn.delete::<RefreshTokens>(&id);
+    user::put_access(txn, User { email, provider, provider_id, access, ..user });
+    edit_person(txn, id, |person| (person.before_link, person.roles, person.moves_to) = (None, None, None));
+    Ok(())
 }

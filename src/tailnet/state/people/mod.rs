@@ -67,6 +67,8 @@ pub struct Person {
     /// Set for a local user whom a login or a directory has reached through their address.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub roles: Option<local_user::Roles>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub before_link: Option<local_user::BeforeLink>,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, strum::IntoStaticStr)]
@@ -207,7 +209,7 @@ pub(crate) fn reconcile(txn: &mut Transaction, command: Option<&Command>, done: 
         let was_enabled = txn.record_before::<Users>(&id).is_some_and(|before| !before.suspended);
         if let Ok(user) = find(txn, id)
             && user.suspended
-            && (was_enabled || txn.offboarded == Some(id))
+            && was_enabled
             && !person(txn, id).needs_approval
         {
             local_user::block_duplicates(txn, &user);

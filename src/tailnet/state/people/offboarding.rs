@@ -64,13 +64,13 @@ impl Offboarding {
         results.extend(
             lock_keys.iter().map(|key| format!("Still trusted: run \"tailscale lock remove {key}\" on a signing node")),
         );
-        let duplicates = local_user::duplicates(txn, &user).into_iter();
+        let duplicates = local_user::block_duplicates(txn, &user).into_iter();
         results.extend(duplicates.map(|it| format!("Disabled user:{} ({}), who has the same address", it.id, it.name)));
         accounts::delete(txn, user.id);
         directory::keep_disabled(txn, user.id);
         edit_person(txn, user.id, |person| {
-            let Person { keeps_name, moves_to, former_record, roles, .. } = person.clone();
-            *person = Person { keeps_name, moves_to, former_record, roles, ..Person::default() };
+            let Person { keeps_name, moves_to, former_record, roles, before_link, .. } = person.clone();
+            *person = Person { keeps_name, moves_to, former_record, roles, before_link, ..Person::default() };
         });
         Ok(Edited::audited(Done::Changes(results.clone()), "user.offboard", people::subject(&user), results.join("; ")))
     }
@@ -99,6 +99,17 @@ impl Offboarding {
                 ));
                 assets.push(asset);
                 continue;
+            }
+            // The person may have kept a copy of any link.
+            match asset.id {
+                _ if !txn.has_current_rules() => {}
+                AssetId::Invitation(_) | AssetId::ReplicaInvitation(_) => {
+                    results.push(format!("{id} is a link that {} may have kept: create a new one", user.name));
+                    assets.push(asset);
+                    continue;
+                }
+                AssetId::Share(share) => _ = AssetId::ShareLink(share).revoke(txn)?,
+                _ => {}
             }
             if let AssetId::Node(node) = asset.id {
                 let domains = funnel_domains::of_node(txn, node);

@@ -14,6 +14,7 @@ use crate::table::{
 };
 use crate::{Done, Missing, Owner, Refused, Role, SecretHash, State, Time, User, UserConflict, UserId};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 /// How long the credentials of people who left before the upgrade keep working.
@@ -205,17 +206,32 @@ pub(crate) fn begin_handover(txn: &mut Transaction) {
     }
 }
 
+/// Returns the leavers who can use a credential until the end of the handover.
+pub(super) fn excused(state: &State, id: &AssetId) -> BTreeSet<UserId> {
+    handover_end(state).and_then(|_| issuance::of(state, id)).map(|it| it.excused.clone()).unwrap_or_default()
+}
+
+/// Returns a user's role before this command and now, where they have access.
+fn rights(txn: &Transaction, id: UserId) -> (Option<Role>, Option<Role>) {
+    let role = |user: &User| (!user.is_disabled()).then_some(user.access.role);
+    (txn.record_before::<Users>(&id).and_then(|it| role(&it)), txn.user(id).and_then(|it| role(it)))
+}
+
+pub(super) fn check_comeback(txn: &Transaction, excused: &BTreeSet<UserId>) -> Result<(), Refused> {
+    let has_gained = |(old, new)| new > old;
+    excused
+        .iter()
+        .find(|id| has_gained(rights(txn, **id)))
+        .map_or(Ok(()), |id| Err(UserConflict::OwnComeback(*id).into()))
+}
+
 /// Keeps the handover from covering a later decision about a user, or from letting them undo an earlier one.
 pub(super) fn follow_user(txn: &mut Transaction, id: UserId) -> Result<(), Refused> {
-    let rights = |user: &User| (!user.is_disabled()).then_some(user.access.role);
-    let (old, new) =
-        (txn.record_before::<Users>(&id).and_then(|it| rights(&it)), txn.user(id).and_then(|it| rights(it)));
+    let (old, new) = rights(txn, id);
     if handover_end(txn).is_none() || old == new && txn.offboarded != Some(id) {
         return Ok(());
     }
-    if new > old && Issuance::by_caller(txn).0.excused.contains(&id) {
-        return Err(UserConflict::OwnComeback(id).into());
-    }
+    check_comeback(txn, &Issuance::by_caller(txn).0.excused)?;
     for (row, issuance) in txn.tables.issuances.clone().iter().filter(|(_, it)| new <= old && it.excused.contains(&id))
     {
         let excused = issuance.excused.iter().copied().filter(|user| *user != id).collect();

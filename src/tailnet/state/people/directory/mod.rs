@@ -185,7 +185,9 @@ impl DirectoryEdit {
                 if let Some(edited) = deleted::follow(txn, &domain, change) {
                     return edited;
                 }
-                change.apply(txn, &domain)
+                let edited = change.apply(txn, &domain)?;
+                suspension::check_comeback(txn, &suspension::excused(txn, &assets::AssetId::ScimToken(domain)))?;
+                Ok(edited)
             }
         }
     }

@@ -412,7 +412,7 @@ impl Company {
     }
 }
 
-fn session(world: &World, user: UserId, id: &str) -> ConsoleSession {
+pub(super) fn session(world: &World, user: UserId, id: &str) -> ConsoleSession {
     let (kind, hash, expires) = (ConsoleSessionKind::Member(user), SecretHash::of(id), Time(i64::MAX));
     ConsoleSession {
         id: id.into(),

@@ -23,7 +23,7 @@ fn login_and_invitation_share_a_user_in_either_order() {
         let mut world = World::new();
         let first = is_invited_first.then(|| invite_as(&mut world, "carol", CAROL, None));
         let user = arrive(&mut world, with_providers(MAIN, ""), MAIN);
-        assert_eq!(first.unwrap_or_else(|| invite_as(&mut world, "carol", CAROL, None)), user);
+        assert_eq!(first.unwrap_or_else(|| invite_as(&mut world, CAROL, CAROL, None)), user);
         assert_eq!(world.state.user(user).unwrap().name, if is_invited_first { "carol" } else { "c.smith" });
     }
 }
@@ -86,12 +86,48 @@ fn directory_deactivates_an_invited_user() {
         let record = Record { name: "c.smith", email: CAROL, ..Record::default() };
         let id = put(&mut world, if is_late { Record { email: "", ..record } } else { record });
         world.format = COMMAND_FORMAT;
+        world.tick();
         for is_inactive in [true, false] {
             put(&mut world, Record { id, is_inactive, ..record });
             assert_eq!(is_disabled(&world, local), is_inactive, "format {format}, {is_late}");
         }
         assert_eq!(arrive(&mut world, with_providers(MAIN, ""), MAIN), local);
     }
+}
+
+#[test]
+fn directory_does_not_give_a_doubtful_login_the_invited_user() {
+    let mut unverified = with_providers(MAIN, "");
+    unverified.providers[0].is_email_unverified = true;
+    for is_login_first in [true, false] {
+        let mut world = World::new();
+        let local = invite_as(&mut world, "carol", CAROL, Some(Role::Admin));
+        connect(&mut world, "example.com", MAIN);
+        is_login_first.then(|| arrive(&mut world, unverified.clone(), MAIN));
+        let record = Record { name: "c.smith", email: CAROL, ..Record::default() };
+        let id = put_record(&mut world, with_providers(MAIN, ""), "example.com", record).ok();
+        assert_ne!(arrive(&mut world, unverified.clone(), MAIN), local);
+        put_record(&mut world, with_providers(MAIN, ""), "example.com", Record { id, is_inactive: true, ..record })
+            .unwrap();
+        assert!(is_disabled(&world, local));
+    }
+}
+
+#[test]
+fn reset_removes_a_login_that_the_password_linked() {
+    use quorumscale_state::people::accounts::{AccountEdit, MethodChange, Proof, SecondFactor};
+    let mut world = World::new();
+    let local = invite_as(&mut world, "carol", CAROL, None);
+    let (methods, session) = (vec![MethodChange::SetPassword("stolen".into())], histories::session(&world, local, "s"));
+    edit(&mut world, PeopleEdit::Account(AccountEdit::Create { invite: "carol".into(), methods, session }.into()))
+        .unwrap();
+    let from = log_in(&mut world, "7", "mallory", "mallory@example.com").id;
+    let proof = Proof::Password { stored: SecretHash::of("stolen"), factor: SecondFactor::None, buckets: Vec::new() };
+    edit(&mut world, PeopleEdit::Account(AccountEdit::Link { from, into: local, proof }.into())).unwrap();
+    assert_eq!(log_in(&mut world, "7", "mallory", "mallory@example.com").id, local);
+    secrets::reset(&mut world, "carol");
+    assert_ne!(log_in(&mut world, "7", "mallory", "mallory@example.com").id, local);
+    assert_eq!(world.state.user(local).unwrap().email, CAROL);
 }
 
 #[test]

@@ -36,7 +36,7 @@ fn working(world: &World, clients: &[String; 2]) -> [bool; 4] {
     ]
 }
 
-fn reset(world: &mut World, name: &str) {
+pub(super) fn reset(world: &mut World, name: &str) {
     let (id, secret, email) = ("reset".to_owned(), String::new(), String::new());
     let invites = vec![NewInvite { id, secret, name: name.into(), email, role: None, resets: true }];
     edit(world, PeopleEdit::Invite(InviteEdit::Create { inviter: None, invites })).unwrap();
@@ -76,6 +76,18 @@ fn every_way_of_leaving_suspends_the_whole_chain_until_it_is_adopted() {
         let enable = Command::SetUserDisabled { user: ALICE, disabled: false };
         assert_eq!(world.run_as(old_token, enable), Err(Refused::CredentialRevoked));
     }
+}
+
+#[test]
+fn demotion_closes_the_links_of_shares() {
+    use quorumscale_state::sharing::{ShareEdit, Terms};
+    let (mut world, clients) = with_bobs_secrets(COMMAND_FORMAT);
+    let (node, email) = (world.node(1), String::new());
+    let terms = Terms { node, is_multi_use: true, allows_exit_node: false, email, sharer: None, ports: vec![(22, 22)] };
+    world.run_as(with_token(&world, &clients[1]), Command::Share(ShareEdit::Invite(vec![terms]))).unwrap();
+    assert!(world.state.shares().any(|share| share.is_open(world.now)));
+    set_role(&mut world, BOB, Role::Auditor);
+    assert!(!world.state.shares().any(|share| share.is_open(world.now)));
 }
 
 #[test]
