@@ -318,7 +318,7 @@ impl<'a> Refresher<'a> {
             // The old token is no longer valid, and everything below can fail or be slow.
             let rotated = RefreshToken { sealed: next.sealed.clone(), ..stored.clone() };
             // A failure usually means that a login has replaced the token.
-            if !self.store(user, &stored, Some(rotated.clone()), |known| known.access.clone()).await
+            if !self.store(user, &stored, Some(rotated.clone()), |known| self.unchanged(known)).await
                 && self.cluster().view().refresh_token(user).is_some_and(|it| it.sealed == stored.sealed)
             {
                 return fail(&stored, &"the new token was not stored");
@@ -372,7 +372,7 @@ impl<'a> Refresher<'a> {
             // The groups and the role stay, so that `users enable` restores them.
             let access = |known: &User| match &claims {
                 Some(claims) => user_access::at_refresh(claims, &self.idp.rules, known),
-                None => known.access.clone(),
+                None => self.unchanged(known),
             };
             if self.store(user, &token, None, |known| UserAccess { disabled: true, ..access(known) }).await {
                 tracing::warn!(%user, reason, "disabled user until their next login");
@@ -383,10 +383,14 @@ impl<'a> Refresher<'a> {
 
         count("deferred");
         let next = RefreshToken { grace: Some(grace), ..token.clone() };
-        if self.store(user, &token, Some(next), |known| known.access.clone()).await && token.grace.is_none() {
+        if self.store(user, &token, Some(next), |known| self.unchanged(known)).await && token.grace.is_none() {
             let (deadline, mass_refusal) = (grace.deadline, grace.mass_refusal);
             tracing::warn!(%user, reason, %deadline, mass_refusal, "refresh was rejected; the user must log in again");
         }
+    }
+
+    fn unchanged(&self, user: &User) -> UserAccess {
+        user_access::stored(&self.cluster().view(), user)
     }
 
     /// Writes a user's access and token, unless a login has replaced the token `used`. Returns whether it did. Retries

@@ -1,7 +1,7 @@
 //! Revokes roles as soon as the settings no longer grant them. Higher roles are granted only by a login or a refresh,
 //! which have current claims.
 
-use super::user_access::stored_role;
+use super::user_access::{stored, stored_role};
 use quorumscale_cluster::{Cluster, WriteError};
 use quorumscale_config::Oidc;
 use quorumscale_state::people::provider_id::is_from;
@@ -54,5 +54,5 @@ fn lower_role(state: &State, user: &User, providers: &[Oidc]) -> Option<Role> {
     }
     let rules = providers.iter().find(|rules| is_from(&user.provider_id, &rules.issuer));
     Some(rules.map_or(Role::Member, |rules| stored_role(rules, user, state.login_address(user.id))))
-        .filter(|role| *role < user.access.role)
+        .filter(|role| *role < stored(state, user).role)
 }

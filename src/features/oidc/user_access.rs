@@ -3,7 +3,7 @@
 use super::access_rules::AccessDenied;
 use super::claims::{Claims, is_address};
 use quorumscale_config::{Oidc, Usernames};
-use quorumscale_state::{Role, User, UserAccess};
+use quorumscale_state::{Role, State, User, UserAccess, people};
 use std::collections::BTreeSet;
 
 /// The maximum number of groups stored per user, and the maximum total size of their names.
@@ -44,6 +44,13 @@ pub(super) fn at_refresh(claims: &Claims, rules: &Oidc, user: &User) -> UserAcce
         groups.retain(|group| user.access.groups.contains(group));
     }
     UserAccess { groups, role, disabled: false }
+}
+
+/// Returns the access that the provider last gave a user. Writing back a higher role that an admin has assigned would
+/// make it count as the provider's.
+pub(super) fn stored(state: &State, user: &User) -> UserAccess {
+    let roles = people::person(state, user.id).roles;
+    UserAccess { role: roles.map_or(user.access.role, |roles| roles.provided), ..user.access.clone() }
 }
 
 /// Returns the role that the rules grant a user, based on their stored profile and groups.

@@ -254,8 +254,8 @@ impl Oidc {
             );
         }
         let token = self.seal_refresh_token(idp, &claims.subject, &refresh_token);
-        if access != user.access || token.is_some() || self.environment.cluster.view().login_deadline(user.id).is_some()
-        {
+        let view = self.environment.cluster.view();
+        if access != user_access::stored(&view, &user) || token.is_some() || view.login_deadline(user.id).is_some() {
             self.store_access(&user, access, token, None, params.ip).await?;
         }
         // A first login may belong to a user who needs approval, or whom SCIM has deactivated.
@@ -376,7 +376,10 @@ impl Oidc {
         if let Some(stored) = stored {
             (token.refreshed, token.grace) = (stored.refreshed, stored.grace);
         }
-        match self.store_access(user, user.access.clone(), Some(token), stored.map(|it| it.sealed.clone()), ip).await {
+        match self
+            .store_access(user, user_access::stored(&view, user), Some(token), stored.map(|it| it.sealed.clone()), ip)
+            .await
+        {
             // A refresh or another login was faster.
             Err(WriteError::Refused(_)) => Ok(()),
             written => written,
@@ -412,7 +415,7 @@ impl Oidc {
             let access = UserAccess { disabled, ..user_access::at_refresh(&claims, &idp.rules, user) };
             // Passing the stored token keeps a grace period running: only a successful login ends it.
             let used_token = view.refresh_token(user.id).filter(|_| !disabled).map(|token| token.sealed.clone());
-            if access != user.access {
+            if access != user_access::stored(&view, user) {
                 self.store_access(user, access, None, used_token, ip).await?;
             }
         }

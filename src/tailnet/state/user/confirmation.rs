@@ -9,7 +9,7 @@ use crate::apply::Transaction;
 use crate::credential::console;
 use crate::index::Indexes;
 use crate::table::{Confirmations, Users};
-use crate::{Command, State, Time, User, UserId, people, settings};
+use crate::{Command, Role, State, Time, User, UserId, people, settings};
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
@@ -116,7 +116,7 @@ impl State {
     }
 
     /// Returns a warning about the users whose deadline could surprise them: those who have not logged in since it was
-    /// introduced, those whose provider was replaced, and those whose API keys show no warning of their own.
+    /// introduced, those whose provider was replaced, and those whose credentials show no warning of their own.
     pub fn confirmation_warning(&self) -> Option<String> {
         let key_owners: std::collections::BTreeSet<_> = self
             .api_keys()
@@ -126,7 +126,11 @@ impl State {
         let is_at_risk = |user: UserId, it: &Confirmation| {
             let is_warned = it.stage == Stage::Warned;
             let is_new = it.handover.is_some() || it.is_presumed && (is_warned || self.refresh_token(user).is_none());
-            let has_key = key_owners.contains(&user);
+            let serves_others = |user: &User| {
+                user.access.role > Role::Member && !people::suspension::depending_on(self, user).is_empty()
+            };
+            let has_key = (is_warned || is_new)
+                && (key_owners.contains(&user) || self.user(user).is_some_and(|user| serves_others(user)));
             is_warned && has_key || is_new && (has_key || self.nodes_of_user(user).any(|node| !node.expired))
         };
         let at_risk = self.tables.confirmations.iter().filter(|(user, it)| is_at_risk(*user, it));
@@ -134,7 +138,7 @@ impl State {
         let first = deadlines.iter().min()?.to_jiff().strftime("%Y-%m-%d at %H:%M UTC");
         let users = if deadlines.len() == 1 { "1 user".into() } else { format!("{} users", deadlines.len()) };
         Some(format!(
-            "{users} must log in through their identity provider, or their nodes and API keys stop working. The first \
+            "{users} must log in through their identity provider, or their nodes and credentials stop working. The first \
              deadline is {first}; \"quorumscale users roles\" lists them all"
         ))
     }
