@@ -72,7 +72,8 @@ unix_socket: quorumscale-data/quorumscale.sock
 #acme_eab_hmac_key: zWNDZM6eQGHWpSRTPal5eIUYFTu7EajVIoguysqZ9wG44nMEtx3MUAsUDkMTQ12W
 
 # A PEM file with the certificate chain for listen_addr. It is reloaded when it changes. Without a
-# certificate, the server uses plain HTTP. Default: none.
+# certificate, clients use plain HTTP, and the console uses the cluster's own certificate. Default:
+# none.
 #tls_cert_path: tls/cert.pem
 
 # A PEM file with the private key for tls_cert_path. Default: none.
@@ -97,6 +98,9 @@ unix_socket: quorumscale-data/quorumscale.sock
   # The email addresses and groups that get the read-only auditor role. Equivalent to
   # oidc.roles.auditor.
   #viewers: []
+  # Accepts passwords and console sessions over plain HTTP from other machines. Anyone on the
+  # network can then read them.
+  #allow_http: false
 
 # Limits for unauthenticated clients. An address is an IPv4 address or an IPv6 /64. Behind
 # trusted_proxies, the client's own address is used. Authenticated nodes are never limited by
@@ -230,13 +234,14 @@ unix_socket: quorumscale-data/quorumscale.sock
     # Default: none.
     #key_path: backup.key
     # Saves backups on a schedule. Without a directory or bucket, they go to the backups directory
-    # in data_dir. Default: true if a directory or bucket is set.
+    # in data_dir.
     #enabled: true
     # The directory for scheduled backups. One replica at a time saves them, and another takes over
     # if it is lost. Default: none.
     #directory: /var/lib/quorumscale/backups
     # The key that encrypts backups, from "quorumscale generate secret". Keep a copy elsewhere: a
-    # restore needs it. Default: none.
+    # restore needs it. Until it is set, backups stay in data_dir, and the cluster secret is their
+    # key. Default: none.
     #key: 64 hex digits
     # The interval between scheduled backups.
     #interval: 24h
@@ -456,7 +461,7 @@ unix_socket: quorumscale-data/quorumscale.sock
   #client_id: quorumscale
   # The client secret that the provider assigned to this server. Default: none.
   #client_secret: a-secret
-  # The scopes to request.
+  # The scopes to request. offline_access is added if the provider offers it.
   #scope: [openid, profile, email]
   # Additional parameters for the provider's login page, such as {prompt: select_account}. Default:
   # none.
@@ -476,11 +481,12 @@ unix_socket: quorumscale-data/quorumscale.sock
   #use_expiry_from_token: false
   # The claim that lists a user's groups, such as groups_direct or realm_access.roles.
   #groups_claim: groups
-  # Treats a missing groups claim as no groups (Keycloak). Otherwise a refresh keeps the stored
-  # groups.
-  #omits_empty_groups: false
+  # Treats a missing groups claim as no groups. Otherwise a refresh keeps the stored groups, and
+  # does not confirm the user. Default: true if the refresh returns an ID token and the user's
+  # profile.
+  #omits_empty_groups: true
   # How often users with a refresh token are checked with the provider. 0 disables the checks.
-  # Default: 1h if the scope has offline_access, otherwise never.
+  # Default: 1h if the provider grants offline access.
   #refresh_interval: 1h
   # How long a user has to log in again when their token is refused after an outage, a leader change
   # or a restore.
@@ -539,12 +545,15 @@ unix_socket: quorumscale-data/quorumscale.sock
 #users:
   # Requires an admin to approve each new user from an identity provider.
   #approval: false
+  # How long a user of an identity provider keeps access after the provider last confirmed them with
+  # a login or a refresh.
+  #reauthenticate_after: 30d
   # Requires an authenticator app for everyone who signs in with a password.
   #require_second_factor: false
 
 #node:
   # How long the key of a personal node is valid after a login, such as 90d. 0 disables expiry.
-  #expiry: 0
+  #expiry: 180d
   #ephemeral:
     # How long an ephemeral node can be offline before it is deleted.
     #inactivity_timeout: 2m

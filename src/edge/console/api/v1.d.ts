@@ -121,6 +121,12 @@ export interface components {
       nodes: components["schemas"]["Node"][];
       warnings: string[];
     };
+    AdoptCredentialRequestBody: {
+      id: string;
+    };
+    Adopted: {
+      secret: string | null;
+    };
     AllowLockInitRequestBody: {
       node?: string | number | null;
     };
@@ -149,6 +155,7 @@ export interface components {
       author?: components["schemas"]["AuditAuthor"];
       by: string;
       changes?: components["schemas"]["FieldChange"][];
+      description: string;
       detail: string;
       from: string;
       id: string;
@@ -162,12 +169,19 @@ export interface components {
       values?: {
         [key: string]: components["schemas"]["AuditValue"];
       };
+      wording: components["schemas"]["AuditWording"];
     };
     AuditList: {
       q?: string;
       records: components["schemas"]["AuditEntry"][];
       resource?: string;
     };
+    AuditPart: {
+      kind: components["schemas"]["AuditPartKind"];
+      target?: string;
+      text: string;
+    };
+    AuditPartKind: "words" | "actor" | "subject" | "value" | "time";
     AuditRecord: {
       action: string;
       by: string;
@@ -187,6 +201,13 @@ export interface components {
           time: string;
         }
       | components["schemas"]["AuditResource"];
+    AuditWording: {
+      actorFilter: string;
+      covers?: number;
+      note: components["schemas"]["AuditPart"][];
+      sentence: components["schemas"]["AuditPart"][];
+      via?: string;
+    };
     AuthApproveRequestBody: {
       authId: string;
     };
@@ -236,7 +257,9 @@ export interface components {
     BackupStatus: {
       failures: components["schemas"]["BackupFailure"][];
       interval_seconds: number;
+      is_local_only: boolean;
       last: components["schemas"]["LastBackup"] | null;
+      uses_cluster_secret: boolean;
     };
     BytesByPath: {
       direct: number;
@@ -337,6 +360,7 @@ export interface components {
       time: string;
     };
     ConsoleLink: {
+      certificateFingerprint?: string;
       expiration: string;
       key: string;
       otherUrls?: string[];
@@ -942,6 +966,7 @@ export interface components {
       registerMethod:
         "REGISTER_METHOD_UNSPECIFIED" | "REGISTER_METHOD_AUTH_KEY" | "REGISTER_METHOD_CLI" | "REGISTER_METHOD_OIDC";
       rejected: boolean;
+      securityUpdate: string | null;
       signCommand: string | null;
       signedBy: string | null;
       ssh: boolean;
@@ -1019,6 +1044,19 @@ export interface components {
     NamedNode: {
       id: string;
       name: string;
+    };
+    Namesake: {
+      boundTo: string;
+      holder: string;
+      name: string;
+      text: string;
+      userId: string | null;
+    };
+    Namesakes: {
+      bindings: {
+        [key: string]: string;
+      };
+      namesakes: components["schemas"]["Namesake"][];
     };
     Nameserver: {
       address: string;
@@ -1149,7 +1187,17 @@ export interface components {
       last: number;
       protocol: number | null;
     };
+    Orphan: {
+      id: string;
+      name: string;
+      reason: string;
+      worksUntil: string | null;
+    };
+    Orphans: {
+      orphans: components["schemas"]["Orphan"][];
+    };
     OwnAccount: {
+      confirmationDeadline: string | null;
       handle: string;
       hasPassword: boolean;
       hasRecentSignIn: boolean;
@@ -1372,6 +1420,10 @@ export interface components {
       ports: components["schemas"]["OpenPorts"][];
     };
     RebalanceServiceRequestBody: Record<string, never>;
+    RebindNameRequestBody: {
+      name: string;
+      userId?: string | number | null;
+    };
     ReceivedShare: {
       id: string;
       node: string;
@@ -1435,6 +1487,7 @@ export interface components {
     };
     RemovedProvider: {
       issuer: string;
+      replaced: boolean;
       users: number;
       warning: string;
     };
@@ -1502,6 +1555,7 @@ export interface components {
       "POST /node/{nodeId}/tags": components["schemas"]["SetTagsRequestBody"];
       "POST /node/{nodeId}/user": components["schemas"]["SetNodeOwnerRequestBody"];
       "POST /node/{nodeId}/wake": components["schemas"]["WakeNodeRequestBody"];
+      "POST /orphans/adopt": components["schemas"]["AdoptCredentialRequestBody"];
       "PUT /policy": components["schemas"]["SetPolicyRequestBody"];
       "POST /policy/check": components["schemas"]["CheckPolicyRequestBody"];
       "POST /policy/compare": components["schemas"]["ComparePolicyRequestBody"];
@@ -1511,6 +1565,7 @@ export interface components {
       "POST /policy/explain/service": components["schemas"]["ExplainServiceRequestBody"];
       "POST /policy/explain/ssh": components["schemas"]["ExplainSshRequestBody"];
       "POST /policy/explain/tag": components["schemas"]["ExplainTagRequestBody"];
+      "POST /policy/rebind": components["schemas"]["RebindNameRequestBody"];
       "POST /policy/rollback": components["schemas"]["RollBackPolicyRequestBody"];
       "POST /policy/test": components["schemas"]["TestPolicyRequestBody"];
       "POST /preauthkey": components["schemas"]["CreatePreAuthKeyRequestBody"];
@@ -1677,6 +1732,8 @@ export interface components {
       "POST /node/{nodeId}/user": components["schemas"]["NodeAnswer"];
       "POST /node/{nodeId}/wake": components["schemas"]["WakeResult"];
       "GET /node/{nodeId}/wireguard": components["schemas"]["WireguardConfig"];
+      "GET /orphans": components["schemas"]["Orphans"];
+      "POST /orphans/adopt": components["schemas"]["Adopted"];
       "GET /policy": components["schemas"]["PolicyAnswer"];
       "PUT /policy": components["schemas"]["PolicyAnswer"];
       "POST /policy/check": components["schemas"]["PolicyCheck"];
@@ -1690,6 +1747,8 @@ export interface components {
       "POST /policy/explain/tag": components["schemas"]["Explanation"];
       "GET /policy/history": components["schemas"]["PolicyHistory"];
       "GET /policy/history/{version}": components["schemas"]["PolicyOfVersion"];
+      "GET /policy/namesakes": components["schemas"]["Namesakes"];
+      "POST /policy/rebind": components["schemas"]["Empty"];
       "POST /policy/rollback": components["schemas"]["PolicyOfVersion"];
       "POST /policy/test": components["schemas"]["Trials"];
       "DELETE /preauthkey": components["schemas"]["Empty"];
@@ -1848,6 +1907,7 @@ export interface components {
       ports: string[];
       setup: components["schemas"]["ServiceSetup"];
       tags: string[];
+      warnings?: string[];
     };
     ServiceExplanation: {
       advertised: boolean;
@@ -1946,6 +2006,7 @@ export interface components {
       warnings: string[];
     };
     SettingsPreview: {
+      losingAccess: components["schemas"]["UserLosingAccess"][];
       removedProviders: components["schemas"]["RemovedProvider"][];
     };
     ShareList: {
@@ -2139,6 +2200,7 @@ export interface components {
     };
     UserAnswer: {
       user: components["schemas"]["User"];
+      warnings?: string[];
     };
     UserAsset: {
       id: string;
@@ -2164,11 +2226,17 @@ export interface components {
       inviterId: string | null;
       isExistingUser: boolean;
       role: string;
-      url: string;
+      url?: string;
       user: string;
+      warnings?: string[];
     };
     UserInvites: {
       invites: components["schemas"]["UserInvite"][];
+    };
+    UserLosingAccess: {
+      id: string;
+      name: string;
+      nodes: number;
     };
     UserMachines: {
       name: string;
@@ -2179,10 +2247,13 @@ export interface components {
       users: components["schemas"]["UserSummary"][];
     };
     UserRole: {
+      confirmationDeadline: string | null;
       disabled: boolean;
       disabledByAdmin: boolean;
       groups: string[];
+      hasEditableRole: boolean;
       id: string;
+      lapse: string | null;
       loginDeadline: string | null;
       name: string;
       refreshedAt: string | null;

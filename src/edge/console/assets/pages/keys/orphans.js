@@ -24,7 +24,8 @@ export function orphans(app) {
     return section(
       {
         title: "Credentials to adopt",
-        description: "Someone who has left may know these secrets. Adopt the ones that you need, and delete the others.",
+        description:
+          "Someone who has left may know these secrets. Adopt the ones that you need, and delete the others.",
         manual: "guides/accounts#adopt-a-leavers-credentials",
       },
       pagedTable(["Credential", "Reason", "Status", "Actions"], rows, ""),

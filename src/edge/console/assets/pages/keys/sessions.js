@@ -55,6 +55,10 @@ function sessionMenu({ id, owner, isLink }, reload) {
   const name = `${isLink ? "link" : "session"} ${id}${owner && ` (${owner})`}`;
   const text = isLink ? "The link can no longer be used to sign in." : "The browser will be signed out immediately.";
   return menu(`Actions for ${name}`, [
-    confirmedItem({ verb: "Revoke", name, text, target: `session:${id}` }, () => request("DELETE", `/console/sessions/${id}`), reload),
+    confirmedItem(
+      { verb: "Revoke", name, text, target: `session:${id}` },
+      () => request("DELETE", `/console/sessions/${id}`),
+      reload,
+    ),
   ]);
 }

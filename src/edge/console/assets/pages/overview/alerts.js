@@ -17,7 +17,7 @@ export function tailnetAlerts() {
     if (performance.now() - loadedAt < RELOAD_INTERVAL) return;
     loadedAt = performance.now();
     // A request fails during an outage, which the page already reports.
-    const results = await Promise.allSettled([lockAlert(), orphanAlert(),  !isHosted() && funnelAlert()]);
+    const results = await Promise.allSettled([lockAlert(), orphanAlert(), !isHosted() && funnelAlert()]);
     redraw(element, ...results.map((result) => result.status === "fulfilled" && result.value));
   }
   return { element, refresh };
