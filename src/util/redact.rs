@@ -80,7 +80,8 @@ pub fn endpoint(url: &str) -> String {
 
 /// Splits a URL before its path or query.
 pub fn split_origin(url: &str) -> (&str, &str) {
-    url.split_at(url.match_indices(['/', '?']).nth(2).map_or(url.len(), |(at, _)| at))
+    let in_origin = if url.starts_with(['/', '?']) { 0 } else { 2 };
+    url.split_at(url.match_indices(['/', '?']).nth(in_origin).map_or(url.len(), |(at, _)| at))
 }
 
 fn is_url_safe(c: char) -> bool {
@@ -135,5 +136,6 @@ mod tests {
         for secret in [secret.as_str(), "hunter2"] {
             assert_eq!(endpoint(&url.replace('*', secret)), url.replace('*', REDACTED));
         }
+        assert_eq!(endpoint("/hunter2/map"), format!("/{REDACTED}/map"));
     }
 }

@@ -267,7 +267,8 @@ impl HttpClient {
         let (status, limit) = (response.status(), self.limits.body);
         if status.is_redirection() {
             let location = response.headers().get(header::LOCATION).and_then(|value| value.to_str().ok());
-            return Err(RequestError::Redirect { status, location: location.map(str::to_owned) });
+            // A redirect to HTTPS or to another host usually repeats the request's token.
+            return Err(RequestError::Redirect { status, location: location.map(crate::redact::endpoint) });
         }
         let (head, body) = response.into_parts();
         let body = Limited::new(body, limit).collect().await;
