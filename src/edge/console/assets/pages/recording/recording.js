@@ -15,7 +15,8 @@ import { storedRecordings } from "./stored.js";
 
 /** @typedef {import("./types").Recorder} Recorder */
 /** @typedef {import("./types").RecordingRule} RecordingRule */
-/** @typedef {import("./types").RecordingStatus} RecordingStatus */
+/** @typedef {Parameters<typeof timeline>[0]} Entries */
+/** @typedef {Omit<import("./types").RecordingStatus, "failures"> & { failures: Entries }} RecordingStatus */
 
 /** The minimum time between reloads, each of which scans the machines and the audit log. */
 const RELOAD_INTERVAL = 3000;
@@ -35,7 +36,7 @@ export default async function recordingPage(app) {
   /** @type {() => Promise<RecordingStatus>} */
   const load = async () => {
     const status = await get("/session-recording");
-    if (status.failures.length === 0) return status;
+    if (status.failures.length === 0) return { ...status, failures: [] };
     // Only the audit log's own entries have the values for their sentences.
     const { records } = await get(`/audit?action=recording.&limit=${status.failures.length}`);
     return { ...status, failures: records };

@@ -74,7 +74,7 @@ export async function inviteMany() {
 /** @param {string} email */
 const invite = (email) =>
   request("POST", "/invites", { name: email, email }).then(
-    ({ url, emailState, emailError }) => ({
+    ({ url = "", emailState, emailError }) => ({
       url,
       result: emailError || (emailState ? `Email ${emailState}` : "Send them the link"),
     }),
