@@ -61,6 +61,7 @@
 //! | Question | Start at |
 //! |---|---|
 //! | What may a role do? | `src/features/admin/auth/permission.rs` |
+//! | How is an audit entry worded? | `src/tailnet/state/audit/wording` |
 //! | Which rules apply to a change? | `src/features/admin`, `src/edge/control/machine/operations` |
 //! | What happens to a row when its node or user is deleted? | `src/tailnet/state/table/declarations.rs` |
 //! | Where does device approval block access? | `src/tailnet/state/node/access.rs` |
