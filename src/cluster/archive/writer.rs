@@ -226,8 +226,7 @@ impl Writer<'_> {
         let Archiver { source, node, .. } = self.archiver;
         let (started, mut latest, mut number, mut bytes) = (Instant::now(), chain.start.time, 0, 0);
         let (mut stopping, mut is_last) = (self.archiver.backups.archive.is_stopping.subscribe(), false);
-        // Only a chain's base records the release that can read it.
-        let format = node.feed().view().command_format();
+        let format = pending.lock().await.view.command_format();
         // Only whole chains are deleted, so several must fit.
         let max_bytes = MAX_CHAIN_BYTES.min(self.allowance().await / 4);
         while !is_last
@@ -241,6 +240,7 @@ impl Writer<'_> {
             let now = source.now();
             let is_current = !is_last && matches!(timeout(RETRY_DELAY, source.current()).await, Ok(Ok(_)));
             let steps = pending.lock().await.take(node.feed().view()).await;
+            let is_current = is_current && node.feed().view().command_format() == format;
             let Some(Step { index, time, hash, .. }) = steps.last() else {
                 if is_current {
                     self.reached(now);
@@ -303,6 +303,10 @@ impl Writer<'_> {
 
 impl Pending {
     async fn advance(&mut self, view: Arc<State>) {
+        // Only a chain's base records the release that can read it, so a later format must wait for the next chain.
+        if view.command_format() != self.view.command_format() {
+            return;
+        }
         let (before, after) = (self.view.clone(), view.clone());
         if let Ok(Some(step)) = blocking(move || Ok(Step::between(&before, &after))).await {
             (self.view, self.bytes) = (view, self.bytes + step.size());
@@ -315,5 +319,24 @@ impl Pending {
         self.advance(view).await;
         self.bytes = 0;
         std::mem::take(&mut self.steps)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Cluster;
+    use quorumscale_state::{AdminAction, Command, Origin};
+
+    #[tokio::test]
+    async fn chain_has_no_records_of_a_later_format() {
+        let cluster = Cluster::in_memory(crate::testing::settings());
+        let same_format = cluster.view();
+        let note = AdminAction { action: "backup.take".into(), subject: String::new(), detail: String::new() };
+        cluster.submit(Origin::new("root", "socket").into(), Command::Note(note)).await.unwrap();
+        for (base, steps) in [(same_format, 1), (Arc::default(), 0)] {
+            let mut pending = Pending { view: base, steps: Vec::new(), bytes: 0 };
+            assert_eq!(pending.take(cluster.view()).await.len(), steps);
+        }
     }
 }
