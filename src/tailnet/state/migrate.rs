@@ -5,10 +5,14 @@
 //! exports alike, and replicas that share a log convert at the same index.
 
 use crate::apply::Transaction;
+use crate::credential::console;
 use crate::people::assets::AssetId;
 use crate::people::{assets, chain, identity, issuance, suspension};
-use crate::table::{ApiKeyOwners, AuthKeyCreators, ClockTable};
-use crate::{ApiKeyId, AuthKeyId, Done, Origin, PREVIOUS_FORMAT, Proposal, Refused, State, audit, tailnets};
+use crate::table::{ApiKeyOwners, AuthKeyCreators, ClockTable, DnsRecords, DnsTable};
+use crate::{
+    ApiKeyId, AuthKeyId, ConsoleSession, Done, ManagedDns, Origin, PREVIOUS_FORMAT, Proposal, Refused, State, audit,
+    tailnets,
+};
 
 /// Brings a tailnet from the format `from` to that of the transaction, which has just begun.
 pub(crate) fn convert(txn: &mut Transaction, from: u32) {
@@ -56,24 +60,23 @@ fn merge_key_people(txn: &mut Transaction) {
 
 /// Gives each DNS record a row of its own. Releases before 0.3.0 stored them in the row with the name servers.
 fn split_dns_row(txn: &mut Transaction) {
-    let Some(mut row) = txn.tables.dns.get(&()).map(|row| crate::ManagedDns::clone(row)) else { return };
+    let Some(mut row) = txn.tables.dns.get(&()).map(|row| ManagedDns::clone(row)) else { return };
     let records = std::mem::take(&mut row.records);
-    txn.put::<crate::table::DnsTable>((), row);
+    txn.put::<DnsTable>((), row);
     for record in records {
-        txn.put::<crate::table::DnsRecords>(record.row_key(), record);
+        txn.put::<DnsRecords>(record.row_key(), record);
     }
 }
 
 /// Returns true in the transaction that has moved DNS records to their own rows, which is not a change to audit.
 pub(crate) fn has_split_dns_row(txn: &Transaction) -> bool {
-    txn.has_current_rules()
-        && txn.record_before::<crate::table::DnsTable>(&()).is_some_and(|row| !row.records.is_empty())
+    txn.has_current_rules() && txn.record_before::<DnsTable>(&()).is_some_and(|row| !row.records.is_empty())
 }
 
 /// Signs out the browsers that signed in with a link or an API key before 0.3.0. No issuer can be found for their
 /// sessions, so no revocation would reach them.
 fn end_sessions_without_issuer(txn: &mut Transaction) {
-    crate::credential::console::keep_newest(txn, 0, crate::ConsoleSession::lacks_issuer);
+    console::keep_newest(txn, 0, ConsoleSession::lacks_issuer);
 }
 
 /// Returns true in the transaction that converts a tailnet from before format 12, whose derived settings are missing.

@@ -6,13 +6,15 @@
 
 use crate::apply::Transaction;
 use crate::command::encoding::Form;
+use crate::credential::console;
+use crate::index::Indexes;
 use crate::people::PeopleEdit;
 use crate::people::assets::AssetId;
 use crate::sharing::ShareEdit;
 use crate::table::{ApiKeyOwners, AuthKeyCreators, Table};
 use crate::{
-    AlertKind, COMMAND_FORMAT, Command, Conflict, Done, Import, KeyHash, LogStreamEdit, Missing, Outcome, Owner,
-    PreAuthKey, Refused, State, Tag, TailnetId, UserConflict, UserId, WebhookEdit,
+    AlertKind, COMMAND_FORMAT, Command, Conflict, ConsoleSession, Done, Import, KeyHash, LogStreamEdit, ManagedDns,
+    Missing, Outcome, Owner, PreAuthKey, Refused, State, Tag, TailnetId, UserConflict, UserId, WebhookEdit,
 };
 
 /// The format of the previous release, and the oldest one whose rules this release has. `migrate` converts older data.
@@ -139,13 +141,13 @@ pub(crate) fn is_retired(state: &State, table: u8) -> bool {
 /// Ends the sessions from before 0.3.0 at a revocation, because they may derive from the revoked credential.
 pub(crate) fn end_sessions_without_issuer(txn: &mut Transaction) {
     if !txn.has_current_rules() {
-        crate::credential::console::keep_newest(txn, 0, crate::ConsoleSession::lacks_issuer);
+        console::keep_newest(txn, 0, ConsoleSession::lacks_issuer);
     }
 }
 
 /// Indexes the DNS records that releases before 0.3.0 stored in the row with the name servers. The previous release
 /// leaves them there until the first edit.
-pub(crate) fn index_dns_row(ix: &mut crate::index::Indexes, old: &crate::ManagedDns, new: &crate::ManagedDns) {
+pub(crate) fn index_dns_row(ix: &mut Indexes, old: &ManagedDns, new: &ManagedDns) {
     old.records.difference(&new.records).for_each(|record| ix.dns.remove_record(record));
     new.records.difference(&old.records).for_each(|record| ix.dns.add_record(record));
 }
