@@ -117,7 +117,7 @@ pub(super) fn general(action: &str) -> Option<&'static str> {
         "ssh.reject" => "{actor} rejected an SSH session from {subject}",
         "tailnet.create" => "{actor} created the tailnet {subject}",
         "tailnet.delete" => "{actor} deleted the tailnet {subject}",
-        "tailnet.export" => "{actor} exported the tailnet {subject}",
+        "tailnet.export" => "{actor} exported {subject}",
         "tailnet.import" => "{actor} imported the tailnet {subject}",
         "tailnet.quota" => "{actor} changed the quotas of the tailnet {subject}",
         "tailnet.rename" => "{actor} renamed the tailnet {subject}",
