@@ -19,7 +19,7 @@ fn collect_actions(path: &Path, actions: &mut BTreeSet<String>) {
         collect_actions(&entry.expect("an entry").path(), actions);
     }
     let source = std::fs::read_to_string(path).unwrap_or_default();
-    if ["AuditEvent", "AdminAction", "admin_action(", "audited(", "Records(&[", "record_event("]
+    if ["AuditEvent", "AdminAction", "admin_action(", "audited(", "Records(&[", "record_event(", "record_timer("]
         .iter()
         .any(|marker| source.contains(marker))
     {
