@@ -57,7 +57,7 @@ fn row(machine: &Machine, now: Timestamp) -> Vec<Cell> {
         Cell::list(&labels::owner(node)),
         machine.os.as_str().into(),
         match machine.security_update {
-            Some(_) => Cell::colored(&format!("{version} (unsafe)"), Color::Red),
+            Some(_) => Cell::colored(format!("{version} (unsafe)"), Color::Red),
             None => cell(version, machine.update_available.then_some(Color::Yellow)),
         },
         cell(status, status_color),
