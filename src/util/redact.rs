@@ -78,6 +78,24 @@ pub fn endpoint(url: &str) -> String {
     format!("{origin}{}{}", path.join("/"), query.unwrap_or_default())
 }
 
+/// Like [`text`], for the URL of a relay map. Its path is shown only if it consists of the usual words. Otherwise, a
+/// checksum tells the placeholders of several URLs apart. It is too short to help in guessing a token.
+pub fn relay_map(url: &str) -> String {
+    const WORDS: [&str; 12] =
+        ["", "default", "derp", "derpmap", "json", "map", "maps", "region", "regions", "relay", "relays", "v"];
+    let (origin, rest) = split_origin(url);
+    let is_usual = |word: &str| {
+        let letters = word.trim_end_matches(|c: char| c.is_ascii_digit());
+        WORDS.contains(&letters) && word.len() - letters.len() <= 3
+    };
+    let origin = text(origin);
+    if rest.len() <= 40 && rest.split(['/', '.', '-', '_']).all(is_usual) || rest.contains(REDACTED) {
+        return format!("{origin}{rest}");
+    }
+    let checksum = rest.bytes().fold(0_u16, |sum, byte| sum.wrapping_mul(31).wrapping_add(byte.into()));
+    format!("{origin}/{REDACTED}-{checksum:04x}")
+}
+
 /// Splits a URL before its path or query.
 pub fn split_origin(url: &str) -> (&str, &str) {
     let in_origin = if url.starts_with(['/', '?']) { 0 } else { 2 };
@@ -137,5 +155,15 @@ mod tests {
             assert_eq!(endpoint(&url.replace('*', secret)), url.replace('*', REDACTED));
         }
         assert_eq!(endpoint("/hunter2/map"), format!("/{REDACTED}/map"));
+    }
+
+    #[test]
+    fn relay_maps_hide_unusual_paths_and_stay_distinct() {
+        for url in ["https://example.com", "https://example.com/derpmap/default", "https://example.com/region1.json"] {
+            assert_eq!(relay_map(url), url);
+        }
+        let shown = ["/fish/map", "/map?fish", "/map?k=fish"].map(|rest| relay_map(&format!("https://u:fish@h{rest}")));
+        assert!(shown.iter().all(|it| !it.contains("fish") && relay_map(it) == *it && text(it) == *it), "{shown:?}");
+        assert!(shown[0] != shown[1] && shown[1] != shown[2]);
     }
 }

@@ -41,7 +41,11 @@ struct Tailnet {
 
 impl Tailnet {
     async fn start(size: u64, release: Option<std::path::PathBuf>) -> Self {
-        let environment = vec![("QUORUMSCALE_OUTBOUND_ALLOWED_NETWORKS".into(), "127.0.0.1/32".into())];
+        let environment = vec![
+            ("QUORUMSCALE_OUTBOUND_ALLOWED_NETWORKS".into(), "127.0.0.1/32".into()),
+            // The node starts without an expiry in every release, so that enabling one has an effect.
+            ("QUORUMSCALE_NODE_EXPIRY".into(), "0".into()),
+        ];
         let cluster = Cluster::start_with(size, Settings { release, environment, ..Settings::default() }).await;
         for name in ["alice", "bob", "carol"] {
             cluster.create_user(1, name);

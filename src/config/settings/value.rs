@@ -172,7 +172,7 @@ impl Setting {
     }
 
     fn redact_text(&self, text: &str) -> String {
-        if self.lists_endpoints() { redact::endpoint(text) } else { redact::text(text).into_owned() }
+        if self.lists_endpoints() { redact::relay_map(text) } else { redact::text(text).into_owned() }
     }
 
     /// Returns true if the value has URLs that the server fetches, which can have a token anywhere.

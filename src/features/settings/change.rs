@@ -179,7 +179,10 @@ impl TailnetSettings {
 
     /// Records the parts of a value that are not secret. The state machine cannot, because all of it is encrypted.
     async fn audit_sealed(&self, context: &WriteContext, before: &State, setting: &Setting) {
-        let shown = |view: &State| self.value_of(view, setting).map_or("unset".into(), |value| setting.display(&value));
+        let shown = |view: &State| {
+            let text = self.value_of(view, setting).map(|value| setting.display(&value));
+            text.filter(|text| !text.is_empty()).unwrap_or("unset".into())
+        };
         let (before, now) = (shown(before), shown(&self.cluster.view()));
         let note = AdminAction {
             action: "settings.set".into(),

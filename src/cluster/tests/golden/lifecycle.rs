@@ -43,6 +43,7 @@ fn with_rare_rows(state: &State) -> State {
     let user = serde_json::json!(state.users().next().unwrap().id);
     let rare = [
         ("imports", Vec::new(), import),
+        ("forwarding_notice", Vec::new(), serde_json::json!(state.clock())),
         ("retired_tags", b"tag:old".into(), 1.into()),
         ("pending_links", Vec::new(), Value::Null),
         ("handover", Vec::new(), i64::MAX.into()),

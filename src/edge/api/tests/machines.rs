@@ -185,6 +185,7 @@ async fn details_extend_the_plain_node() {
         os: "linux".into(),
         os_version: "debian 12".into(),
         pending_routes: vec!["10.1.0.0/16".into(), "fd00:1::/64".into()],
+        security_update: Some("1.104.4".into()),
         ssh: true,
         ..Default::default()
     };

@@ -47,7 +47,7 @@ pub enum MapSource {
 impl fmt::Display for MapSource {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            MapSource::Url(url) => f.write_str(&quorumscale_util::redact::endpoint(url)),
+            MapSource::Url(url) => f.write_str(&quorumscale_util::redact::relay_map(url)),
             MapSource::Path(path) => path.display().fmt(f),
             MapSource::Setting(_) => f.write_str("derp.map"),
         }
@@ -178,7 +178,14 @@ fn warning(source: &MapSource, part: &ParsedMap) -> Option<String> {
 async fn read(http: &HttpClient, source: &MapSource) -> Result<(ParsedMap, Bytes), SourceError> {
     match source {
         MapSource::Url(url) => {
-            let text = http.get(url).await?;
+            let text = http.get(url).await.map_err(|mut error| {
+                if let quorumscale_util::http_client::RequestError::Redirect { location: Some(to), .. } = &mut error {
+                    let (origin, _) = quorumscale_util::redact::split_origin(to);
+                    // The rest usually repeats the token of the configured URL.
+                    *to = format!("{origin}/...");
+                }
+                error
+            })?;
             Ok((parse::json(&text)?, text))
         }
         MapSource::Path(path) => {

@@ -8,6 +8,8 @@ use crate::{Node, State, Time};
 use quorumscale_tailcfg::Vulnerability;
 use std::time::Duration;
 
+/// The number of tailnets that get a warning of their own in the status.
+const NAMED_TAILNETS: usize = 20;
 const NOTICE: Duration = Duration::from_secs(14 * 24 * 60 * 60);
 
 /// Whether a node allows port forwarding under the SSH rules that don't grant root or set `forwarding`.
@@ -45,22 +47,33 @@ impl State {
         }
     }
 
-    /// Returns the warning that names the SSH servers which are about to lose forwarding.
-    pub(crate) fn ssh_forwarding_warning(&self) -> Option<String> {
+    /// Returns a warning for each tailnet with SSH servers that are about to lose forwarding.
+    #[allow(clippy::disallowed_types, reason = "the cluster's operators must be able to warn their tenants")]
+    pub(crate) fn ssh_forwarding_warnings(&self) -> Vec<String> {
+        let tailnets = crate::tailnets::AcrossTailnets::all_tailnets(self).filter(|it| it.is_active());
+        let mut all = tailnets.filter_map(|it| it.ssh_forwarding_warning(self.clock()));
+        let mut warnings: Vec<_> = all.by_ref().take(NAMED_TAILNETS).collect();
+        let rest = all.count();
+        warnings.extend((rest > 0).then(|| format!("Tailscale SSH is vulnerable in {rest} more tailnets")));
+        warnings
+    }
+
+    fn ssh_forwarding_warning(&self, now: Time) -> Option<String> {
         let start = self.tables.forwarding_notice.get(&());
-        if self.has_current_rules() && start.is_none_or(|start| **start + NOTICE <= self.clock()) {
+        if self.has_current_rules() && start.is_none_or(|start| **start + NOTICE <= now) {
             return None;
         }
-        let ending = |node: &Node| match self.ssh_forwarding(node, self.clock()) {
+        let ending = |node: &Node| match self.ssh_forwarding(node, now) {
             SshForwarding::Allowed | SshForwarding::Withheld => None,
             ending => node.hostinfo.runs_ssh().then_some((node.id, ending)),
         };
         let nodes: Vec<_> = self.nodes().filter_map(|node| ending(node)).collect();
         Some(format!(
             "Tailscale SSH is vulnerable on {}. There, {}. Update the clients that \"quorumscale nodes list --property \
-             security-update\" shows",
+             security-update{}\" shows",
             self.names(nodes.iter().map(|(id, _)| id), nodes.len())?,
-            nodes.first()?.1.description()?
+            nodes.first()?.1.description()?,
+            self.tailnet_flag()
         ))
     }
 }

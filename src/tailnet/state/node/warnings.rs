@@ -37,7 +37,7 @@ impl State {
         let stayed = &self.tables.former_url_nodes;
         let mut warnings =
             self.describe_warnings(self.names(clones.iter(), clones.len()), self.names(stayed.keys(), stayed.len()));
-        warnings.extend(self.ssh_forwarding_warning());
+        warnings.extend(self.ssh_forwarding_warnings());
         warnings
     }
 

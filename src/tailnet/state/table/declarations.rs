@@ -208,7 +208,7 @@ declare! {
     OfflineAlerts: Exempt, Portable, unaudited(), [of_node(Cascade, Restored, Kept)];
     // A restored node gets the full period again.
     AbsentSince: Exempt, Local, unaudited(), [of_node(Cascade, Lost, Cleared)];
-    ForwardingNotice: Exempt, Local, unaudited(), [];
+    ForwardingNotice: Exempt, Portable, unaudited(), [];
     AbsenceClock: Exempt, Local, unaudited(), [];
     WakeAddresses: Counted, Portable, audited(node, |_, it| json!({"mac": it.to_string()})), [
         of_node(Cascade, Restored, Kept),

@@ -6,11 +6,12 @@
 use crate::tailnets::AcrossTailnets;
 use crate::{ClientReport, Command, NodeUpdate, Proposal, ServiceEdit, State};
 use quorumscale_tailcfg::Hostinfo;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Host info of this size is always stored, so that ordinary nodes stay up to date in a full tailnet.
 const ORDINARY_HOSTINFO: usize = 8 << 10;
 
-/// Returns the proposal without the host info that has no room, or `None` if all of it fits.
+/// Returns the proposal without the routes that have no room, or `None` if all of them fit.
 pub(super) fn within_quota(root: &State, hosted: &State, proposal: &Proposal) -> Option<Proposal> {
     let Command::Report(reports) = &proposal.envelope.command else { return None };
     let tailnet = hosted.tailnet().filter(|_| root.has_current_rules())?;
@@ -27,7 +28,8 @@ pub(super) fn within_quota(root: &State, hosted: &State, proposal: &Proposal) ->
             && let ClientReport::Open { update, .. } | ClientReport::Update(update) =
                 &mut trimmed.get_or_insert_with(|| reports.clone())[position]
         {
-            update.hostinfo = None;
+            let stored = hosted.node(update.node).map(|node| &node.hostinfo);
+            update.hostinfo = update.hostinfo.take().zip(stored).and_then(|(new, old)| without_new_routes(new, old));
         }
     }
     trimmed.map(|reports| {
@@ -35,6 +37,17 @@ pub(super) fn within_quota(root: &State, hosted: &State, proposal: &Proposal) ->
         proposal.envelope.command = Command::Report(reports);
         proposal
     })
+}
+
+/// Keeps the rest of a report, such as withdrawn routes and the client's version, unless that is what has grown.
+fn without_new_routes(mut new: Hostinfo, old: &Hostinfo) -> Option<Hostinfo> {
+    let known: BTreeSet<_> = old.routable_ips.iter().collect();
+    new.routable_ips.retain(|route| known.contains(route));
+    let mut fields: BTreeMap<String, serde_json::Value> = serde_json::from_str(&new.json).ok()?;
+    fields.insert("RoutableIPs".into(), serde_json::json!(new.routable_ips));
+    new.json = serde_json::to_string(&fields).ok()?;
+    let others = |it: &Hostinfo| it.json.len().saturating_sub(serde_json::json!(it.routable_ips).to_string().len());
+    (others(&new) <= others(old).max(ORDINARY_HOSTINFO)).then_some(new)
 }
 
 /// Estimates the stored bytes. Routes are stored twice: in the JSON, and in a list of their own.

@@ -124,14 +124,18 @@ async fn advertised_routes_stay_within_the_storage_quota() {
     let owner = Owner::User(acme.world.user("alice").await);
     let routes: Vec<_> = (0..10_000).map(|n| format!("10.{}.{}.0/24", n / 256, n % 256)).collect();
     let mut nodes = Vec::new();
-    for number in 0..10 {
+    for number in 0..5 {
         nodes.push(acme.world.join(&format!("router-{number}"), owner.clone()).await);
     }
-    for node in &nodes {
-        acme.world.come_online(*node, &routes.iter().map(String::as_str).collect::<Vec<_>>()).await;
+    let hostinfo = Some(Hostinfo::parse(&json!({"IPNVersion": "1.104.4", "RoutableIPs": routes}).to_string()).unwrap());
+    for node in nodes {
+        let (node_key, hostinfo) = (acme.world.cluster.view().node(node).unwrap().node_key, hostinfo.clone());
+        let update = NodeUpdate { node, node_key, cap_ver: CapVer::MIN, disco_key: None, endpoints: None, hostinfo };
+        let reported = acme.world.cluster.write(Command::Report(vec![ClientReport::Update(update)])).await;
+        assert_eq!(reported.unwrap(), Done::Reports(vec![Ok(())]));
     }
     let view = acme.world.cluster.view();
     let stored: usize = view.nodes().map(|node| json!(node.hostinfo).to_string().len()).sum();
     assert!((512 << 10..1 << 20).contains(&stored), "{stored}");
-    assert!(nodes.iter().all(|node| view.is_online(*node)));
+    assert!(view.nodes().all(|node| node.hostinfo.ipn_version == "1.104.4"), "only the routes should be ignored");
 }
