@@ -6,7 +6,7 @@
 //! The rules protect the sender of a request, so its headers are believed even if it isn't a trusted proxy.
 
 use axum::Json;
-use axum::extract::{ConnectInfo, Request, State};
+use axum::extract::{Request, State};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Redirect, Response};
 use http::header::{COOKIE, HOST, ORIGIN, SET_COOKIE};
@@ -18,7 +18,6 @@ use quorumscale_control::{ViaFormerUrl, ViaTls};
 use quorumscale_operations::session::COOKIE as SESSION_COOKIE;
 use quorumscale_util::live::Live;
 use quorumscale_web::{HttpsLocation, is_loopback_host};
-use std::net::SocketAddr;
 
 const HOST_PREFIX: &str = "__Host-";
 /// The start of the name of each of our cookies.
@@ -73,7 +72,7 @@ pub async fn enforce(State(rules): State<Live<Rules>>, mut request: Request, nex
             return (StatusCode::FORBIDDEN, Json(serde_json::json!({"status": 403, "detail": REFUSAL})))
                 .into_response();
         }
-        if CONSOLE_PAGES.contains(&path) {
+        if CONSOLE_PAGES.contains(&path) || path.starts_with("/console/") && path.ends_with("/index.html") {
             let refusal = || quorumscale_web::error_page(StatusCode::FORBIDDEN, REFUSAL);
             return location.map_or_else(refusal, |location| Redirect::temporary(&location).into_response());
         }
@@ -114,12 +113,14 @@ impl Rules {
             || first_value(headers, ORIGIN.as_str()).is_some_and(|origin| origin.starts_with("https://"))
             || !is_loopback && headers.contains_key("sec-fetch-site")
             || has_bound_cookie(headers);
-        let peer = request.extensions().get::<ConnectInfo<SocketAddr>>();
-        let is_local = peer.is_some_and(|peer| peer.ip().to_canonical().is_loopback());
-        // The host is enough for a forwarded port, such as a container's, whose peer is not on loopback.
+        // The peer's address proves nothing: a proxy on this host is on loopback, and a forwarded port's peer is not.
+        // A proxy can also replace the host with its own target, but it leaves the origin.
+        let origin = first_value(headers, ORIGIN.as_str()).map(str::parse::<http::Uri>);
+        let is_local =
+            origin.is_none_or(|origin| origin.is_ok_and(|origin| origin.host().is_some_and(is_loopback_host)));
         match is_https {
             true => Transport::Https,
-            false if (is_loopback || is_local) && !is_forwarded(headers) => Transport::Loopback,
+            false if is_loopback && is_local && !is_forwarded(headers) => Transport::Loopback,
             false => Transport::Plain,
         }
     }
@@ -206,7 +207,7 @@ mod tests {
             ([(SET_COOKIE, SET)], [("seen", seen)])
         };
         let layer = axum::middleware::from_fn_with_state(Live::from(rules.clone()), enforce);
-        let request = Request::get(path).extension(ConnectInfo(SocketAddr::from(([192, 168, 1, 9], 1))));
+        let request = Request::get(path);
         let request = headers.iter().fold(request, |request, (name, value)| request.header(*name, *value));
         let router = axum::Router::new().fallback(handler).layer(layer);
         let response = router.oneshot(request.body(axum::body::Body::empty()).unwrap()).await.unwrap();
@@ -224,6 +225,9 @@ mod tests {
         }
         assert_eq!(send(&rules, "/api/v1/node", &[LAN, SESSION]).await, (200, String::new(), String::new()));
         assert_eq!(send(&rules, "/console/", &[LAN, (FORWARDED_PROTO, "http")]).await.0, 403);
+        assert_eq!(send(&rules, "/console/index.html", &[LAN]).await.0, 307);
+        let local_proxy = [("host", "127.0.0.1:8080"), ("origin", "http://192.168.1.5")];
+        assert_eq!(send(&rules, SIGN_IN_PATH, &local_proxy).await.0, 403);
     }
 
     #[tokio::test]

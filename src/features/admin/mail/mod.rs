@@ -92,6 +92,17 @@ pub fn notify<'u>(options: &Options, users: impl IntoIterator<Item = &'u User>, 
     }));
 }
 
+/// Returns a link to the console, which uses HTTPS on the same port if `server_url` is a plain URL on a network.
 pub fn console_url(options: &Options, fragment: &str) -> String {
-    format!("{}{}#{fragment}", options.server_url.get().trim_end_matches('/'), options.cluster.view().console_path())
+    let (server, view) = (options.server_url.get(), options.cluster.view());
+    let needs_https =
+        !options.has_tls && view.has_current_rules() && !options.setting(quorumscale_config::key::CONSOLE_ALLOW_HTTP);
+    let url = server.parse::<quorumscale_config::ServerUrl>().ok().filter(|url| {
+        needs_https && !url.is_https() && url.host() != "localhost" && !url.ip().is_some_and(|ip| ip.is_loopback())
+    });
+    let secure = url.map(|url| match url.ip() {
+        Some(ip) => format!("https://{}", std::net::SocketAddr::new(ip, url.port())),
+        None => format!("https://{}:{}", url.host(), url.port()),
+    });
+    format!("{}{}#{fragment}", secure.as_deref().unwrap_or(server.trim_end_matches('/')), view.console_path())
 }
