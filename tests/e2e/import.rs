@@ -28,7 +28,8 @@ async fn import_keeps_logins_and_addresses() {
     let keys = tempfile::tempdir().expect("a directory");
     let noise_path = keys.path().join("noise_private.key");
     std::fs::write(&noise_path, PrivateKey::generate().reveal()).expect("a key");
-    let noise_line = format!("noise: {{ private_key_path: {:?} }}\n", noise_path.display().to_string());
+    // As in Headscale, keys don't expire.
+    let noise_line = format!("noise: {{ private_key_path: {noise_path:?} }}\nnode: {{ expiry: 0 }}\n");
     let settings = Settings { config: noise_line.clone(), ..Settings::default() };
     let mut cluster = Cluster::start_with(3, settings).await;
     let (url, old_key) = (cluster.url(1), server_key(&cluster.url(1)).await);
@@ -110,7 +111,7 @@ async fn first_start_imports_or_explains_why_not() {
     std::fs::write(&noise, PrivateKey::generate().reveal()).expect("a key");
     let config =
         format!("noise: {{ private_key_path: {noise:?} }}\ndatabase: {{ sqlite: {{ path: {database:?} }} }}\n");
-    let config = format!("{config}policy: {{ mode: database }}\n");
+    let config = format!("{config}policy: {{ mode: database }}\nnode: {{ expiry: 0 }}\n");
     let mut cluster = Cluster::start_with(1, Settings { config, ..Settings::default() }).await;
     let mut laptop = Tailscaled::start().await;
     laptop.join(&cluster.url(1), "laptop", &cluster.key_of_new_user("alice"), &[]);

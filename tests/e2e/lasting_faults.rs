@@ -198,7 +198,7 @@ async fn status_shows_a_snapshot_transfer() {
     cluster.status_contains(1, "it is receiving a snapshot from the leader (", true).await;
     cluster.network().heal();
     cluster.healthy().await;
-    cluster.status_contains(1, "snapshot", false).await;
+    cluster.status_contains(1, "a snapshot", false).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

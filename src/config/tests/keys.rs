@@ -23,6 +23,9 @@ fn example_matches_defaults() {
     default.file = Some(beside);
     default.unix_socket = data.join("quorumscale.sock");
     default.cluster.secret_path = data.join("secret");
+    let backup = default.cluster.backup.as_mut().unwrap();
+    backup.key = quorumscale_cluster_types::backup::KeySource::ClusterSecret(data.join("secret"));
+    backup.directory = Some(data.join("backups"));
     default.derp.server.as_mut().unwrap().private_key_path = data.join("derp_server_private.key");
     default.data_dir = data;
     assert_eq!(example, default);
