@@ -4,7 +4,7 @@ use super::context::Context;
 use super::error::Error;
 use super::s3::S3Args;
 use quorumscale_cluster::archive::{RecoveryError, Storage, recover};
-use quorumscale_cluster::backup::{Backup, EncryptionKey, RemoteBackup};
+use quorumscale_cluster::backup::{Backup, BackupError, EncryptionKey, RemoteBackup};
 use quorumscale_s3::S3Target;
 use quorumscale_state::Time;
 use std::path::{Path, PathBuf};
@@ -105,6 +105,14 @@ impl Source {
             let storage = self.location.as_ref().map_or(Ok(Storage::Directory((&self.name).into())), Storage::bucket);
             let (cluster, report) = (self.cluster.as_deref(), &mut |line: &str| context.eprintln(line));
             let mut recovered = recover(&storage.map_err(failed)?, key, self.until, cluster, report).await;
+            if let (Err(RecoveryError::Backup(BackupError::WrongKeyFile(_))), None) = (&recovered, &self.location)
+                && let Ok(secret) = EncryptionKey::from_file(&Path::new(&self.name).join("../secret"))
+                && let Ok(backup) =
+                    recover(&Storage::Directory((&self.name).into()), &secret, self.until, cluster, report).await
+            {
+                report("This data is from before the backup key was set, so the cluster secret next to it was used.");
+                return Ok(backup);
+            }
             for moved in self.moved() {
                 if let Err(
                     RecoveryError::Empty(_) | RecoveryError::TooEarly { .. } | RecoveryError::UnknownCluster(..),

@@ -64,7 +64,8 @@ impl EncryptionArgs {
         }
         if !std::io::stdin().is_terminal() {
             return Err(Error::message(format!(
-                "a passphrase is required: use --passphrase-file or --key-file, or set {PASSPHRASE_VARIABLE}"
+                "a passphrase is required: use --passphrase-file or --key-file, or set {PASSPHRASE_VARIABLE}. Until a \
+                 backup key is set, the key file of scheduled backups is the cluster secret"
             )));
         }
         let passphrase = prompt_secret("Backup passphrase: ")?;

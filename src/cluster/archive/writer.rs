@@ -31,7 +31,7 @@ const MAX_PENDING: usize = 16 << 20;
 /// These limits bound the time of a restore, and the size of a chain.
 const MAX_SEGMENTS: u64 = 2000;
 const MAX_CHAIN_BYTES: u64 = 256 << 20;
-/// The first base waits this long, so that it doesn't compete with the start and the clients that reconnect.
+/// By default, the first base waits this long, so that it doesn't compete with the start and the clients that reconnect.
 const START_DELAY: Duration = Duration::from_secs(5);
 /// The range for the time between verifications, which is otherwise a 24th of the backup interval.
 const VERIFY_INTERVAL: (Duration, Duration) = (Duration::from_secs(15), Duration::from_secs(3600));
@@ -81,13 +81,16 @@ impl Archiver {
     }
 
     pub async fn run(self) {
-        sleep(START_DELAY).await;
+        let started = Instant::now();
         let (mut schedules, mut switch) = (self.backups.watch_schedule(), self.backups.archive.is_enabled.subscribe());
         loop {
             let is_enabled = *switch.borrow_and_update();
             let schedule = schedules.borrow_and_update().clone().filter(|_| is_enabled);
             let write = async {
                 if let Some(schedule) = &schedule {
+                    if schedule.uses_cluster_secret() {
+                        sleep(START_DELAY.saturating_sub(started.elapsed())).await;
+                    }
                     // Scheduled backups report an invalid location.
                     let bucket = schedule.s3.as_ref().and_then(|location| Storage::bucket(location).ok());
                     let storages = schedule.directory.clone().map(Storage::Directory).into_iter().chain(bucket);
@@ -169,6 +172,15 @@ impl Writer<'_> {
         self.storage.changes().allowance(&self.archiver.source.options().data_dir).await.unwrap_or(u64::MAX)
     }
 
+    /// Deletes older chains if the disk has become too small for them, which may be why a write fails.
+    async fn make_room(&self, chain: &Chain) {
+        if !self.is_bucket()
+            && let Err(error) = chain.rotate(&self.storage.changes(), self.schedule, self.allowance().await).await
+        {
+            tracing::debug!(%error, "cannot delete older chains");
+        }
+    }
+
     /// Writes one chain, and returns when the next one should start.
     async fn write_chain(&self) -> Result<(), BackupError> {
         let (key, started) = (self.schedule.key.load()?, self.archiver.source.now());
@@ -188,6 +200,7 @@ impl Writer<'_> {
                 out.finish()
             })
             .await?;
+            self.make_room(&chain).await;
             self.store(&chain.base_name(), base.into()).await?;
             self.reached(start.time);
             tokio::select! {
@@ -256,6 +269,7 @@ impl Writer<'_> {
                     return Ok(());
                 }
                 self.update(|it| it.write_failure = Some(explain(&error)));
+                self.make_room(chain).await;
                 sleep(RETRY_DELAY).await;
             }
             tip.send_replace((number, hash));

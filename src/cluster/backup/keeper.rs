@@ -2,7 +2,7 @@
 
 use super::bucket::BackupBucket;
 use super::directory::{BackupDirectory, SavedBackup};
-use super::names::BackupNames;
+use super::names::{BackupNames, CLUSTER_DIGITS};
 use super::serve::BackupSource;
 use super::{BackupError, BackupSchedule, BackupWriter, EncryptionKey, archive, space};
 use crate::blocking::blocking;
@@ -21,6 +21,8 @@ const OUTGOING: &str = "outgoing-backup";
 const MAX_LIST_INTERVAL: Duration = Duration::from_secs(300);
 /// The maximum interval between listings while the bucket is unavailable.
 const RETRY_INTERVAL: Duration = Duration::from_secs(15);
+/// How often the default directory is checked once it is no longer a destination.
+const CLEANUP_INTERVAL: Duration = Duration::from_secs(3600);
 
 /// This replica's backups under one schedule.
 pub struct Keeper {
@@ -31,6 +33,10 @@ pub struct Keeper {
     directory: Option<BackupDirectory>,
     bucket: Option<BackupBucket>,
     next_listing: Instant,
+    cluster: String,
+    next_cleanup: Instant,
+    /// Whether the directory is on the disk of `data_dir`.
+    pub shares_disk: bool,
     local: Destination,
     remote: Destination,
 }
@@ -55,6 +61,9 @@ impl Keeper {
             directory: None,
             bucket: None,
             next_listing: Instant::now(),
+            cluster: cluster_id.chars().take(CLUSTER_DIGITS).collect(),
+            next_cleanup: Instant::now(),
+            shares_disk: false,
             local: Destination::default(),
             remote: Destination::default(),
         }
@@ -94,6 +103,7 @@ impl Keeper {
     /// Looks for the newest backups. Files may be deleted, and other replicas may add some.
     pub async fn scan(&mut self) {
         if let Some(path) = self.schedule.directory.clone() {
+            self.give_way(&path).await;
             let newest = self.scan_directory(path).await;
             if newest.is_err() {
                 // Another replica's directory may be readable, so it has to save a backup.
@@ -108,6 +118,37 @@ impl Keeper {
             let longest = if newest.is_ok() { MAX_LIST_INTERVAL } else { RETRY_INTERVAL };
             self.next_listing = Instant::now() + (self.schedule.interval / 20).min(longest);
             self.remote.scanned(newest);
+        }
+        if self.newest().is_some() && Instant::now() >= self.next_cleanup {
+            self.next_cleanup = Instant::now() + CLEANUP_INTERVAL;
+            self.clean_default_directory().await;
+        }
+    }
+
+    /// Deletes older backups as other files fill the disk of the data, even if this replica saves no new one.
+    async fn give_way(&mut self, path: &Path) {
+        let (directory, data_dir) =
+            (BackupDirectory::new(path.to_owned(), self.names.clone()), self.source.options().data_dir.clone());
+        let shared = on_disk(path, move |path| {
+            let shares_disk = space::shares_disk(path, &data_dir).unwrap_or(false);
+            if shares_disk && path.exists() {
+                let rotated = space::allowance(path, &data_dir).and_then(|bytes| directory.rotate(usize::MAX, bytes));
+                // The next backup reports the same error in the status.
+                rotated.unwrap_or_else(|error| tracing::debug!(%error, "cannot delete older backups"));
+            }
+            Ok(shares_disk)
+        });
+        self.shares_disk = shared.await.unwrap_or(false);
+    }
+
+    /// Deletes the backups from before a destination was chosen, when the schedule no longer covers them.
+    async fn clean_default_directory(&self) {
+        let (path, cluster) = (self.source.options().data_dir.join("backups"), self.cluster.clone());
+        let window = self.schedule.interval.saturating_mul(self.schedule.keep.try_into().unwrap_or(u32::MAX));
+        if self.schedule.directory.as_ref() != Some(&path)
+            && let Err(error) = blocking(move || space::remove_former(&path, &cluster, window)).await
+        {
+            tracing::warn!("cannot delete the old backups in data_dir: {error}");
         }
     }
 
@@ -159,7 +200,8 @@ impl Keeper {
     async fn write(&self, directory: &Path, name: &str, key: EncryptionKey) -> Result<SavedBackup, BackupError> {
         let (view, manifest) = self.source.current().await?;
         // The data directory may be on the same disk, so leave enough space for writes.
-        let needed = 2 * self.newest().map_or(0, |last| last.size) + self.source.options().disk_reserve;
+        let reserve = self.source.options().disk_reserve;
+        let needed = self.newest().map_or(reserve, |last| 2 * last.size) + reserve;
         let file = directory.join(name);
         on_disk(directory, move |directory| {
             let io = |source| BackupError::Io { path: directory.to_owned(), source };

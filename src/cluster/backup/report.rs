@@ -14,7 +14,7 @@ pub struct BackupStatus {
     /// Whether backups are encrypted with the cluster secret, because `cluster.backup.key` is not set yet.
     #[serde(default)]
     pub uses_cluster_secret: bool,
-    /// Whether backups are saved only in the replicas' data directories.
+    /// Whether backups are saved only on the disks of the replicas' data.
     #[serde(default)]
     pub is_local_only: bool,
 }

@@ -32,6 +32,7 @@ pub struct ScheduledBackups {
 struct Findings {
     last: Option<SavedBackup>,
     problem: Option<String>,
+    shares_disk: bool,
 }
 
 impl ScheduledBackups {
@@ -78,7 +79,8 @@ impl ScheduledBackups {
         let requested = self.requested.load(Ordering::Acquire);
         let findings = self.findings().clone();
         let busy = requested || findings.is_none();
-        let Findings { last, problem } = findings.unwrap_or_default();
+        let Findings { last, problem, shares_disk } = findings.unwrap_or_default();
+        let is_inside = schedule.directory.as_ref().is_some_and(|path| busy && path.starts_with(data_dir));
         Some(wire::Backups {
             interval_ms: u64::try_from(schedule.interval.as_millis()).unwrap_or(u64::MAX),
             last: last.as_ref().map(Into::into),
@@ -86,7 +88,7 @@ impl ScheduledBackups {
             problem: problem.or_else(|| self.archive.problem()).unwrap_or_default(),
             archive: self.archive.report(has_bucket),
             uses_cluster_secret: schedule.uses_cluster_secret(),
-            is_local_only: !has_bucket && schedule.directory.is_some_and(|path| path.starts_with(data_dir)),
+            is_local_only: !has_bucket && (shares_disk || is_inside),
         })
     }
 
@@ -123,7 +125,11 @@ impl ScheduledBackups {
                 keeper.save().await;
             }
             keeper.scan().await;
-            self.publish_findings(Some(Findings { last: keeper.newest().cloned(), problem: keeper.problem() }));
+            self.publish_findings(Some(Findings {
+                last: keeper.newest().cloned(),
+                problem: keeper.problem(),
+                shares_disk: keeper.shares_disk,
+            }));
             if requested {
                 self.requested.store(false, Ordering::Release);
             }

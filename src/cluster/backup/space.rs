@@ -1,8 +1,10 @@
 //! Limits the space that backups take from the data directory's disk.
 
+use super::names::PREFIX;
 use crate::health::disk_space::free;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
+use std::time::Duration;
 use std::{fs, io};
 
 /// The scheduled backups and the archive may each use a fifth of the space that would be free without them, so they
@@ -12,11 +14,30 @@ const SHARE: u64 = 5;
 /// Returns the size in bytes to which the files in `directory` must shrink. There is no limit on another disk than that
 /// of `data_dir`, where a lack of space cannot stop writes.
 pub fn allowance(directory: &Path, data_dir: &Path) -> io::Result<u64> {
-    if fs::metadata(directory)?.dev() != fs::metadata(data_dir)?.dev() {
+    if !shares_disk(directory, data_dir)? {
         return Ok(u64::MAX);
     }
     let used: u64 = sizes(directory)?.iter().map(|(_, size)| size).sum();
     Ok(free(directory)?.saturating_add(used) / SHARE)
+}
+
+/// Returns whether `directory` is on the disk of `data_dir`, or will be when it is created.
+pub fn shares_disk(directory: &Path, data_dir: &Path) -> io::Result<bool> {
+    let found = fs::metadata(directory).or_else(|error| directory.parent().map_or(Err(error), fs::metadata))?;
+    Ok(found.dev() == fs::metadata(data_dir)?.dev())
+}
+
+/// Deletes a cluster's backups and archive from a former destination, once none of them is newer than `window`.
+pub fn remove_former(directory: &Path, cluster: &str, window: Duration) -> io::Result<()> {
+    let prefixes = [PREFIX, "base-", "segment-"].map(|kind| format!("{kind}{cluster}-"));
+    let entries = [directory.to_owned(), directory.join("changes")].into_iter().flat_map(fs::read_dir).flatten();
+    let is_own = |file: &fs::DirEntry| prefixes.iter().any(|it| file.file_name().to_string_lossy().starts_with(it));
+    let files: Vec<_> = entries.flatten().filter(is_own).collect();
+    let age = |file: &fs::DirEntry| file.metadata().ok()?.modified().ok()?.elapsed().ok();
+    if files.iter().all(|file| age(file).is_some_and(|age| age > window)) {
+        files.iter().try_for_each(|file| fs::remove_file(file.path()))?;
+    }
+    Ok(())
 }
 
 /// Returns the name of each file in `directory`, and the space that it occupies.
@@ -49,6 +70,21 @@ mod tests {
     fn newest_files_are_kept_within_the_allowance() {
         let kept = |allowance| fitting([30, 20, 10].into_iter(), allowance);
         assert_eq!([0, 49, 50, 60, u64::MAX].map(kept), [1, 1, 2, 3, 3]);
+    }
+
+    #[test]
+    fn former_destination_is_emptied_after_the_window() {
+        let dir = tempfile::tempdir().unwrap();
+        fs::create_dir(dir.path().join("changes")).unwrap();
+        let (hour, names) = (Duration::from_secs(3600), ["quorumscale-a-1", "changes/base-a-1", "quorumscale-b-1"]);
+        for name in names {
+            let file = fs::File::create(dir.path().join(name)).unwrap();
+            file.set_modified(file.metadata().unwrap().modified().unwrap() - 2 * hour).unwrap();
+        }
+        for (window, left) in [(3 * hour, [true; 3]), (hour, [false, false, true])] {
+            remove_former(dir.path(), "a", window).unwrap();
+            assert_eq!(names.map(|name| dir.path().join(name).exists()), left);
+        }
     }
 
     #[test]

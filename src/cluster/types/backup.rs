@@ -103,7 +103,8 @@ pub enum BackupError {
     WrongPassphrase(PathBuf),
     #[error(
         "cannot decrypt {0} with this key file: either the key is wrong or the file's header is damaged; check the \
-         key file, or try another copy"
+         key file, or try another copy. A scheduled backup from before cluster.backup.key was set needs the cluster \
+         secret of that time as its key file"
     )]
     WrongKeyFile(PathBuf),
     #[error("{0} was saved with a passphrase, not with a key file: use --passphrase-file")]

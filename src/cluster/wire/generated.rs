@@ -24,7 +24,7 @@ pub struct Backups {
     /// True if the backups are encrypted with the cluster secret, because no key is configured.
     #[prost(bool, tag = "6")]
     pub uses_cluster_secret: bool,
-    /// True if the only destination is in the replica's data directory.
+    /// True if the only destination is on the disk of the replica's data directory.
     #[prost(bool, tag = "7")]
     pub is_local_only: bool,
 }

@@ -94,8 +94,11 @@ async fn pages_follow_the_cluster() {
     has(&browser, ".overview-events", "policy").await;
     cluster.cli(1, "settings set cluster.load_balancer true");
     browser.shows("3 of 6 steps done", SLOW).await;
-    let (key, directory) = ("ab".repeat(32), cluster.dir().join("elsewhere"));
-    cluster.cli(1, &format!("settings set cluster.backup.directory {} cluster.backup.key {key}", directory.display()));
+    let (key, directory) = ("ab".repeat(32), tempfile::tempdir_in("/dev/shm").expect("a directory on another disk"));
+    cluster.cli(
+        1,
+        &format!("settings set cluster.backup.directory {} cluster.backup.key {key}", directory.path().display()),
+    );
     browser.shows("5 of 6 steps done", SLOW).await;
     risks_are_shown(&browser).await;
 
