@@ -61,7 +61,9 @@ impl Oidc {
         let host = segments.next().unwrap_or_default().trim_end_matches(":443").trim_start_matches("www.");
         let is_public = PUBLIC_HOSTS.contains(&host)
             || host == "login.microsoftonline.com" && segments.next().is_some_and(|it| PUBLIC_TENANTS.contains(&it));
-        is_public && !self.has_allowed_list()
+        let is_free_mail = |domain: &String| FREE_MAIL.iter().any(|free| free.eq_ignore_ascii_case(domain));
+        let has_open_domains = self.allowed_domains.is_empty() || self.allowed_domains.iter().any(is_free_mail);
+        is_public && has_open_domains && self.allowed_users.is_empty() && self.allowed_groups.is_empty()
     }
 }
 
@@ -90,6 +92,7 @@ const PUBLIC_HOSTS: [&str; 22] = [
     "orcid.org",
     "slack.com",
 ];
+const FREE_MAIL: [&str; 6] = ["gmail.com", "googlemail.com", "hotmail.com", "icloud.com", "outlook.com", "yahoo.com"];
 /// Entra ID's endpoints for all organizations, and for personal Microsoft accounts.
 const PUBLIC_TENANTS: [&str; 4] = ["common", "consumers", "organizations", "9188040d-6c67-4c5b-b112-36a304b66dad"];
 

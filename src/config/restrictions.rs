@@ -6,9 +6,9 @@
 use super::reader::default_of;
 use super::suggestion::edit_distance;
 use super::tree::Value;
-use super::{keys, reader};
+use super::{keys, listen_addr, reader};
 
-/// The keys that can allow less than their default does.
+/// The keys that can allow less than their default does. Without `oidc.issuer`, existing users would lose access.
 const RESTRICTIONS: &[&str] = &[
     "access_requests.max_duration",
     "cluster.listen_addr",
@@ -21,6 +21,7 @@ const RESTRICTIONS: &[&str] = &[
     "oidc.allowed_domains",
     "oidc.allowed_groups",
     "oidc.allowed_users",
+    "oidc.issuer",
     "oidc.omits_empty_groups",
     "oidc.pkce.enabled",
     "oidc.refresh_grace_period",
@@ -42,12 +43,16 @@ const RESTRICTIONS: &[&str] = &[
 const COMMON_NAMES: [&str; 3] = ["enabled", "listen_addr", "path"];
 
 /// Names that are too far from a key to be typos, but whose purpose is clear.
-const GUESSES: [(&str, &str); 7] = [
+const GUESSES: [(&str, &str); 11] = [
     ("acl", "policy.path"),
     ("acls", "policy.path"),
     ("policyfile", "policy.path"),
     ("allowedemails", "oidc.allowed_users"),
     ("allowedemaildomains", "oidc.allowed_domains"),
+    ("oidcdomains", "oidc.allowed_domains"),
+    ("oidcemails", "oidc.allowed_users"),
+    ("oidcgroups", "oidc.allowed_groups"),
+    ("oidcusers", "oidc.allowed_users"),
     ("deviceapproval", "devices.approval"),
     ("keyexpiry", "node.expiry"),
 ];
@@ -72,7 +77,7 @@ pub(super) fn in_key(path: &str, value: &Value) -> Vec<String> {
         is_about_logins.then_some("oidc.allowed_users")
     };
     let meant = misplaced(path).filter(|_| !matches!(value, Value::Map(_)) || path.contains("acl"));
-    let meant = misspelled.or(meant).or_else(in_section).filter(|key| has_effect(key, &value.display()));
+    let meant = meant.or(misspelled).or_else(in_section).filter(|key| has_effect(key, &value.display()));
     Vec::from_iter(meant.map(|key| problem(&format!("key {path}"), key)))
 }
 
@@ -108,11 +113,16 @@ fn misplaced(path: &str) -> Option<&'static str> {
 }
 
 fn has_effect(key: &str, text: &str) -> bool {
-    !text.is_empty() && text != default_of(key)
+    match key {
+        // Its default depends on other keys.
+        "derp.server.enabled" => reader::parse_boolean(text) == Some(false),
+        "listen_addr" | "cluster.listen_addr" => listen_addr::parse(text).is_some_and(|it| !it.ip().is_unspecified()),
+        _ => !text.is_empty() && text != default_of(key),
+    }
 }
 
 fn problem(unknown: &str, meant: &str) -> String {
-    format!("unknown {unknown}: did you mean {meant}? Correct or remove it, because it would have restricted access")
+    format!("unknown {unknown}: did you mean {meant}? Correct or remove it, because it decides who has access")
 }
 
 #[cfg(test)]

@@ -111,7 +111,7 @@ fn check_admission(reader: &mut Reader, all: &[Oidc]) {
     for Oidc { name, issuer, .. } in all.iter().filter(|provider| provider.is_open_to_public() && !needs_approval) {
         let section = if name == Oidc::DEFAULT_NAME { name.clone() } else { format!("{PROVIDERS}.{name}") };
         let reason = format!("{section}.issuer {issuer:?}: anyone can have an account there");
-        let remedy = format!("set {section}.allowed_domains or {section}.allowed_users");
+        let remedy = format!("set {section}.allowed_users, or list only your own domains in {section}.allowed_domains");
         reader.ignore_with_warning(
             format!("{reason}: {remedy}, or set users.approval to true"),
             format!("{reason}, so new users need an admin's approval. To admit people automatically, {remedy}"),

@@ -103,6 +103,7 @@ impl Source {
         let config =
             Config { file: self.0.file.clone(), ..build::config(&mut reader, self.clone(), self.0.environment.root) };
         let ignored = reader.ignored().to_vec();
+        let lost_restrictions = std::mem::take(&mut reader.lost_restrictions);
         let (notes, problems) = reader.finish();
         let about_ignored: std::collections::HashSet<_> = ignored.iter().map(|value| &value.warning).collect();
         let warnings = notes.into_iter().filter_map(|note| match note {
@@ -110,7 +111,8 @@ impl Source {
             Notice::Warning(_) | Notice::Info(_) => None,
         });
         let warnings = warnings.collect();
-        Resolved { config, problems, warnings, ignored: ignored.into_iter().map(|value| value.problem).collect() }
+        let ignored = ignored.into_iter().map(|value| value.problem).chain(lost_restrictions).collect();
+        Resolved { config, problems, warnings, ignored }
     }
 
     /// Returns the keys that `stored` overrides and that the file is valid without. A file has to be valid on its own,

@@ -89,7 +89,7 @@ fn oidc_errors_name_the_key() {
         assert!(error.contains(expected) && !error.contains("hunter2"), "{text}: {error}");
     }
     assert!(warnings("oidc: {client_id: x}")[0].contains("ignoring oidc.client_id: oidc.issuer is not set"));
-    assert!(warnings("oidc: {isuer: x}")[0].contains("did you mean oidc.issuer?"));
+    assert!(refused("oidc: {isuer: x}").contains("did you mean oidc.issuer?"));
     let plain = warnings(&oidc("").replace("https", "http"));
     assert!(plain[0].contains("plain HTTP"), "{plain:?}");
     assert!(warnings(&oidc("").replace("https://id.example.com", "http://127.0.0.1:9000")).is_empty());
@@ -125,6 +125,7 @@ fn public_issuer_needs_a_list_or_approval() {
         assert!(!loaded(&at(issuer, "  allowed_users: [a@example.com]\n")).oidc[0].is_open_to_public());
         assert!(warnings(&at(issuer, "users: {approval: true}\n")).is_empty());
     }
+    assert!(loaded(&at("https://accounts.google.com", "  allowed_domains: [gmail.com]\n")).oidc[0].is_open_to_public());
     for issuer in ["https://gitlab.example.com", "https://login.microsoftonline.com/1234/v2.0"] {
         assert!(!loaded(&at(issuer, "")).oidc[0].is_open_to_public(), "{issuer}");
     }
@@ -146,6 +147,8 @@ fn lost_restriction_stops_the_start() {
         ),
         (format!("oidc: {{allowed_domains: [b.example], providers: {{b: {{{PARTNER}}}}}}}"), "oidc.providers.b"),
         ("odic: {allowed_domains: [example.com]}".into(), "oidc.allowed_domains"),
+        (oidc("  domains: [example.com]\n"), "oidc.allowed_domains"),
+        ("odic: {issuer: https://id.example.com}".into(), "oidc.issuer"),
         ("device: {approval: true}".into(), "devices.approval"),
         ("devices: {aproval: true}".into(), "devices.approval"),
         ("dns: {users: {approval: true}}".into(), "users.approval"),

@@ -150,7 +150,7 @@ pub async fn callback(
     if let Some(response) = https.filter(|_| oidc.is_for_console(params.state)).and_then(|it| redirect_to(&it.0.0)) {
         return response;
     }
-    let retry = |error: &LoginError| choose(&[oidc.retry(&params, error)?], false, None);
+    let retry = |error: &LoginError| offer_retry(oidc.retry(&params, error)?, params.error);
     if let Some(test) = oidc.finish_test(&params).await.transpose() {
         return test
             .map_or_else(|error| retry(&error).unwrap_or_else(|| console_refusal(&error)), |rows| test_report(&rows));
@@ -161,6 +161,19 @@ pub async fn callback(
             if oidc.is_for_console(params.state) { console_refusal(&error) } else { refusal(&error) }
         }),
     }
+}
+
+/// Continues a login without offline access. `access_denied` can also mean that the user canceled, so they decide.
+fn offer_retry(retry: LoginRedirect, error: Option<&str>) -> Option<Response> {
+    const TEXT: &str = "The login was canceled, or the identity provider did not allow it. Some providers allow a login \
+        only without offline access.";
+    if error != Some("access_denied") {
+        return choose(&[retry], false, None);
+    }
+    let page = error::page(StatusCode::FORBIDDEN, TEXT).link(&retry.location, "Log in without offline access");
+    let mut response = page.into_response();
+    set_cookie(&mut response, &retry.cookie);
+    Some(response)
 }
 
 async fn show_outcome(options: &Options, outcome: CallbackOutcome) -> Response {

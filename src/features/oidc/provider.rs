@@ -401,11 +401,12 @@ async fn redeem(
         let is_refused = reply.status.is_client_error() && !ErrorResponse::parse(&reply.body).is_invalid_grant();
         if !use_basic_auth || !is_refused {
             // A provider that only accepts Basic authentication gave its reason for refusing the token the first time.
-            break first_refusal
-                .filter(|_| ErrorResponse::parse(&reply.body).error == "invalid_client")
-                .unwrap_or(reply);
+            // That attempt can also have used up a code.
+            let (second, is_code) = (ErrorResponse::parse(&reply.body), grant.iter().any(|(name, _)| *name == "code"));
+            let is_consequence = second.error == "invalid_client" || is_code && second.is_invalid_grant();
+            break first_refusal.filter(|_| is_consequence).unwrap_or(reply);
         }
-        first_refusal = Some(reply).filter(|it| it.status != 401 && grant.contains(&("grant_type", "refresh_token")));
+        first_refusal = Some(reply).filter(|it| it.status != 401);
         use_basic_auth = false;
     };
     if reply.status.is_server_error() {

@@ -352,7 +352,10 @@ impl<'a> Refresher<'a> {
         if is_other_client && matches!(error, ProviderError::Refused(_)) || error.may_be_revocation() {
             return Some(Refusal::DoubtfulToken);
         }
-        let is_doubtful = self.is_doubtful(user, token) || token.refreshed + self.interval + OVERDUE < self.oidc.now();
+        // No admin has chosen a lifetime for tokens that the settings don't ask for, so they may simply expire.
+        let is_doubtful = !self.idp.rules.expects_refresh_tokens
+            || self.is_doubtful(user, token)
+            || token.refreshed + self.interval + OVERDUE < self.oidc.now();
         error.is_invalid_grant().then_some(if is_doubtful { Refusal::DoubtfulToken } else { Refusal::Token })
     }
 

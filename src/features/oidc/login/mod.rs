@@ -180,13 +180,11 @@ impl Oidc {
     /// Starts a login again without offline access, if that may be the reason why it failed with `error`.
     pub fn retry(&self, params: &CallbackParams<'_>, error: &LoginError) -> Option<LoginRedirect> {
         let (_, sealed_state, idp) = self.open_state(params).ok()?;
-        // A user who cancels must not be sent back to the provider.
-        let may_be_scope = matches!(error, LoginError::ScopeRefused)
-            || matches!(error, LoginError::Denied(reason) if reason != "access_denied");
+        let may_be_scope = matches!(error, LoginError::ScopeRefused | LoginError::Denied(_));
         if !may_be_scope || !OfflineAccess::of(idp, sealed_state.is_retry).is_requested() {
             return None;
         }
-        tracing::warn!(issuer = idp.rules.issuer, %error, "retrying the login without offline access");
+        tracing::warn!(issuer = idp.rules.issuer, %error, "the provider may have refused offline access");
         self.redirect(idp, SealedState { is_retry: true, ..sealed_state })
     }
 

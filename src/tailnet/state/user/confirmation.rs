@@ -27,7 +27,7 @@ pub(crate) struct Confirmation {
     confirmed: Time,
     deadline: Time,
     /// Whether an upgrade or an import started the period, and the provider has not confirmed the user since.
-    is_presumed: bool,
+    pub is_presumed: bool,
     /// The verified address in the last login. A directory or another user can keep it from being the user's own.
     pub address: Option<String>,
     /// When access ends because the provider was removed.
@@ -76,17 +76,23 @@ impl Confirmation {
         self.is_presumed = false;
     }
 
-    fn stage_at(&self, now: Time, notice: Duration) -> (Stage, Option<Time>) {
+    /// Leaves the user only the time in which they are warned.
+    pub(super) fn shorten(&mut self, state: &State) {
+        self.deadline = self.deadline.min(state.clock() + notice(period(state)));
+    }
+
+    fn stage_at(&self, now: Time, period: Duration) -> (Stage, Option<Time>) {
+        let warning = self.deadline.min(self.confirmed + period) - notice(period);
         if self.is_excluded {
             (Stage::Lapsed(Lapse::NotAllowed), None)
         } else if self.handover.is_some_and(|end| end <= now) {
             (Stage::Lapsed(Lapse::ProviderRemoved), None)
         } else if self.deadline <= now {
             (Stage::Lapsed(Lapse::Unconfirmed), None)
-        } else if self.handover.is_some() || self.deadline - notice <= now {
+        } else if self.handover.is_some() || warning <= now {
             (Stage::Warned, Some(self.end()))
         } else {
-            (Stage::Current, Some(self.deadline - notice))
+            (Stage::Current, Some(warning))
         }
     }
 }
@@ -161,8 +167,8 @@ fn review(txn: &mut Transaction, id: UserId, edit: impl FnOnce(&mut Confirmation
     let mut record = before.as_deref().cloned().unwrap_or(presumed);
     edit(&mut record, txn);
     record.handover = record.handover.filter(|_| is_stranded(txn, &user));
-    record.is_excluded = record.is_excluded && !allow_lists::admit(txn, &user, record.address.as_deref());
-    (record.stage, record.due) = record.stage_at(now, notice(period));
+    record.is_excluded = record.is_excluded && !allow_lists::admit(txn, &user, &record);
+    (record.stage, record.due) = record.stage_at(now, period);
 
     let has_lapsed = matches!(record.stage, Stage::Lapsed(_));
     let disabled = has_lapsed || user.access.disabled && !record.has_disabled;
@@ -226,7 +232,7 @@ pub(crate) fn reconcile(txn: &mut Transaction, command: Option<&Command>) {
         let is_restored = command.is_none() && txn.record_before::<Users>(&id).is_none();
         review(txn, id, |record, state| {
             if is_restored && !record.is_presumed {
-                (record.handover, record.is_excluded) = (Some(state.clock()), true);
+                (record.handover, record.is_excluded) = (record.handover.or(Some(state.clock())), true);
             }
         });
     }
@@ -257,9 +263,9 @@ pub(super) fn schedule(txn: &mut Transaction, edit: impl Fn(&State, &User, &mut 
 
 /// Applies a new `users.reauthenticate_after`. A shorter period still gives everyone notice.
 pub(crate) fn follow_period(txn: &mut Transaction) {
-    let (now, period) = (txn.now(), period(txn));
+    let (earliest, period) = (txn.now() + notice(period(txn.before())), period(txn));
     schedule(txn, |_, _, record| {
-        record.deadline = (record.confirmed + period).max(record.deadline.min(now + notice(period)));
+        record.deadline = (record.confirmed + period).max(record.deadline.min(earliest));
         true
     });
 }

@@ -207,6 +207,32 @@ async fn offline_access_is_requested_and_kept_only_if_granted() {
 }
 
 #[tokio::test]
+async fn denied_login_offers_to_continue_without_offline_access() {
+    let (world, mut browser) = (offering_offline_access().await, Browser::default());
+    let first = browser.get(world.site(1), "/console/login").await;
+    let query = world.fake.login(first.location(), world.fake.person("ann"));
+    let page = browser.callback(world.site(1), &format!("{query}&error=access_denied")).await;
+    assert!(
+        page.status == 403 && page.text.contains("/authorize?") && !page.text.contains("offline_access"),
+        "{page:?}"
+    );
+}
+
+#[tokio::test]
+async fn token_that_the_settings_did_not_ask_for_may_have_expired() {
+    let world = World::refreshing(|rules| config::Oidc {
+        scope: vec!["openid".into(), "offline_access".into()],
+        expects_refresh_tokens: false,
+        ..rules
+    })
+    .await;
+    let mut leader = world.lead(&["ann"]).await;
+    world.fake.revoke("ann");
+    world.next_hour(&mut leader, &["ann"]).await;
+    assert_eq!(world.status("ann"), InGrace);
+}
+
+#[tokio::test]
 async fn login_continues_without_a_refused_scope() {
     let world = offering_offline_access().await;
     world.fake.refuse_offline_codes("not_allowed");

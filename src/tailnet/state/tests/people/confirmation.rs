@@ -155,6 +155,31 @@ fn narrowed_list_excludes_users_who_satisfied_the_previous_one() {
 }
 
 #[test]
+fn user_whose_groups_are_unknown_is_asked_to_log_in() {
+    let mut world = World::new();
+    set_lists(&mut world, AllowLists::default());
+    let id = carol(&mut world);
+    set_lists(&mut world, AllowLists { groups: only("staff"), ..AllowLists::default() });
+    assert_eq!(world.state.login_deadline(id), Some(world.now + Duration::from_secs(7 * DAY)));
+}
+
+#[test]
+fn lists_follow_a_provider_to_a_longer_url() {
+    let (mut world, to) = (World::new(), format!("{MAIN}/realms/staff"));
+    set_lists(&mut world, AllowLists::default());
+    let id = carol(&mut world);
+    let set = |world: &mut World, users| {
+        let lists = ProviderLists([(to.clone(), AllowLists { users, ..AllowLists::default() })].into());
+        world.edit(Command::SetAllowLists(lists)).unwrap();
+    };
+    set(&mut world, only("carol@example.com"));
+    let change = moving::ProviderMove { from: MAIN.into(), to: to.clone(), same_subjects: true };
+    edit(&mut world, PeopleEdit::MoveProvider(change)).unwrap();
+    set(&mut world, only("dave@example.com"));
+    assert_eq!(world.state.lapse(id), Some(Lapse::NotAllowed));
+}
+
+#[test]
 fn restored_user_is_checked_against_the_current_lists() {
     let mut world = World::new();
     let id = carol(&mut world);
