@@ -68,7 +68,7 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
             let body = json!({"nodeId": node, "isMultiUse": reusable, "allowsExitNode": exit_node, "ports": ports});
             let share: SentShare = client.send("sharing the node", V1::createShare, &body).await?;
             context.show(share.code.clone().unwrap_or_default(), &share)?;
-            if ports.is_empty() && !exit_node {
+            if share.ports.is_empty() && !exit_node {
                 context
                     .warn("without --ports, this share opens only what the policy's rules for autogroup:shared allow");
             }

@@ -53,7 +53,7 @@ impl Cluster {
                 full_name: state.domain_name(node).unwrap_or_else(|| node.given_name.clone()),
                 os: node.hostinfo.os.clone(),
                 allows_exit_node: share.terms.allows_exit_node,
-                ports: share.terms.ports.clone(),
+                ports: share.ports(state),
                 tailnet: state.tailnet_name().into(),
                 is_open: share.is_open(self.now()),
                 sharer: share.terms.sharer.and_then(|id| Some((id, login_name(state.user(id)?).to_owned()))),

@@ -162,7 +162,7 @@ impl SentShare {
             node: node_name(view, share.terms.node),
             is_multi_use: share.terms.is_multi_use,
             allows_exit_node: share.terms.allows_exit_node,
-            ports: show_ports(&share.terms.ports),
+            ports: show_ports(&share.ports(view)),
             created_at: share.created.to_string(),
             expires_at: (share.created + INVITATION_LIFETIME).to_string(),
             is_open: share.is_open(now(&options.cluster, view)),

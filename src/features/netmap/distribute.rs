@@ -328,9 +328,14 @@ impl<'a> FanOut<'a> {
     /// Compares the states before and after the changes. Returns `None` if no client is affected.
     pub fn new(changes: &'a mut ChangeSet, before: Distributed, after: &Distributed) -> Option<Self> {
         // A profile change visits every mailbox, so skip it where possible. A new user's profile is sent with their
-        // first node, and profiles don't include roles or groups.
+        // first node, and profiles don't include roles.
+        let has_other_groups = |id: UserId| {
+            let versions = before.view.user(id).zip(after.view.user(id)).filter(|_| after.policy.shows_groups());
+            versions.is_some_and(|(old, new)| before.policy.groups_of(old).ne(after.policy.groups_of(new)))
+        };
         changes.users.retain(|user| {
             changes.skips_states
+                || has_other_groups(*user)
                 || profile(&before.view, *user).zip(profile(&after.view, *user)).is_some_and(|(old, new)| old != new)
         });
         changes.tailnet_lock &= tailnet_lock::head(&before.view) != tailnet_lock::head(&after.view);

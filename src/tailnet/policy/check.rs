@@ -54,6 +54,9 @@ impl Diagnosis {
                 "a carriage return does not end a // comment: save the file with LF or CRLF line endings",
             );
         }
+        if let Some(root) = document.root.as_ref().filter(|_| normalized != text && !hides_rules) {
+            document.warn(root, "a // comment contains a carriage return: the rest of its line is part of the comment");
+        }
         let checked = checks(&policy, &document);
         let has_failed_tests = document.findings.borrow().has_failed_tests;
         let (errors, warnings) = document.into_diagnostics();
@@ -218,16 +221,25 @@ pub fn namesake_warning(namesake: &Namesake) -> String {
 
 fn warn_about_namesakes(document: &Document, state: &State) {
     let mut all: BTreeMap<_, _> = policy_names::namesakes(state).into_iter().map(|it| (it.name.clone(), it)).collect();
-    let findings = &mut *document.findings.borrow_mut();
+    let (findings, mut seen) = (&mut *document.findings.borrow_mut(), BTreeSet::new());
     for (offset, reference) in &findings.references {
         let name = match reference {
             Reference::User(token) => token.as_str(),
             Reference::Service(name) => name.as_str(),
             _ => continue,
         };
+        if !seen.insert(name) {
+            continue;
+        }
         let address = || Some(policy_names::bare(name)).filter(|it| it.contains('@')).map(str::to_ascii_lowercase);
         if let Some(namesake) = all.remove(name).or_else(|| all.remove(&address()?)) {
             findings.warnings.add(*offset, Some(name), namesake_warning(&namesake));
+        } else if let Some(user) =
+            policy_names::bound_user(state, policy_names::bare(name)).and_then(|id| state.user(id))
+            && policy_names::Match::of_user(policy_names::bare(name), user).is_none()
+        {
+            let message = format!("{name:?} refers to the user who is now named {:?} (ID {})", user.name, user.id);
+            findings.warnings.add(*offset, Some(name), message);
         }
     }
 }

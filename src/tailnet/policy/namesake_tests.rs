@@ -139,7 +139,11 @@ impl Model {
             Step::Restart => *state = State::load(state.rows().map(|row| (row.key, row.value.unwrap()))).unwrap(),
         }
         for name in (0..NAMES.len()).filter(|name| (self.active >> name) & 1 == 1) {
-            if let Some(user) = holder(state, name) {
+            let has_renamed_themselves = |id: &UserId| {
+                !state.user(*id).unwrap().provider_id.is_empty()
+                    && self.meanings.iter().any(|(other, it)| *other != name && it == id)
+            };
+            if let Some(user) = holder(state, name).filter(|id| !has_renamed_themselves(id)) {
                 self.meanings.entry(name).or_insert(user);
             }
         }
@@ -159,7 +163,8 @@ proptest! {
             let (meanings, mut namesakes) = (&model.meanings, BTreeSet::new());
             for view in [running.in_force(&state), CompiledPolicies::default().in_force(&state)] {
                 for (user, (number, name)) in state.users().flat_map(|user| NAMES.iter().enumerate().map(move |it| (user, it))) {
-                    let is_meant = meanings.get(&number) == Some(&user.id);
+                    let unbound = || holder(&state, number).filter(|_| (model.active >> number) & 1 == 1);
+                    let is_meant = meanings.get(&number).copied().or_else(unbound) == Some(user.id);
                     assert_eq!(view.groups_of(user).any(|it| *it == format!("group:{name}")), is_meant, "{name} after {step:?}");
                     assert_eq!(view.may_own(&state, user.id, &format!("tag:{name}").parse().unwrap()), is_meant);
                     if !is_meant && meanings.contains_key(&number) && holder(&state, number) == Some(user.id) {
@@ -222,6 +227,13 @@ fn renaming_a_namesake_takes_no_rules_along() {
     run(&mut state, rename(3, "samantha"));
     assert_eq!((clients(&state), state.policy_version()), (vec![2], 1));
     assert!(!attempt(&mut state, rename(1, "sam")), "ann's rules would go to samuel");
+}
+
+#[test]
+fn comment_with_a_carriage_return_ends_no_binding() {
+    let mut state = with_namesake();
+    set(&mut state, &format!("// note\rit's #1\n{FOR_SAM}"));
+    assert_eq!(clients(&state), [2]);
 }
 
 #[test]

@@ -43,6 +43,11 @@ impl PolicyView {
         })
     }
 
+    /// Returns true if any node may see the groups of users.
+    pub fn shows_groups(&self) -> bool {
+        self.policy.shows_groups
+    }
+
     /// Returns all groups that a user is in.
     pub fn groups_of<'a>(&'a self, user: &'a User) -> impl Iterator<Item = &'a String> {
         let of_policy = self.groups.get_or_init(|| self.groups_by_user()).get(&user.id).into_iter().flatten();

@@ -169,16 +169,16 @@ async fn preview_counts_only_standbys_that_via_allows() {
 }
 
 #[tokio::test]
-async fn preview_warns_that_a_namesake_would_inherit_access() {
+async fn preview_lists_the_policy_sections_that_name_a_user() {
     let world = World::new();
     world.join("laptop", Owner::User(world.user("alice").await)).await;
     world.join("phone", Owner::User(world.user("bob").await)).await;
     let policy =
         json!({"acls": [], "groups": {"group:ops": ["alice@"]}, "tests": [{"src": "bob@", "deny": ["alice@:22"]}]});
     world.ok("PUT", "/policy", json!({"policy": policy.to_string()})).await;
-    for (target, warns) in [("user:1", true), ("user:2", false), ("node:1", false)] {
+    for (target, is_in_group) in [("user:1", true), ("user:2", false), ("node:1", true)] {
         let impact = world.ok("POST", "/impact", json!({"targets": [target]})).await.to_string();
-        assert_eq!(impact.contains("A new user with the same name"), warns, "{target}: {impact}");
+        assert_eq!(impact.contains(r#"refers to this in \"groups\""#), is_in_group, "{target}: {impact}");
     }
 }
 

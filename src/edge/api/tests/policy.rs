@@ -211,6 +211,20 @@ async fn policy_over_the_body_limit_gets_a_remedy() {
 }
 
 #[tokio::test]
+async fn group_edit_that_repeats_an_earlier_text_adds_the_namesake() {
+    let world = World::new();
+    let first = world.user("sam").await;
+    world.set_policy(json!({"groups": {"group:ops": ["ann@"]}})).await;
+    for change in ["add", "remove"] {
+        world.ok("PATCH", "/groups/ops", json!({change: ["sam"]})).await;
+    }
+    world.ok("POST", &format!("/user/{first}/rename/samuel"), Value::Null).await;
+    let second = world.user("sam").await.to_string();
+    world.ok("PATCH", "/groups/ops", json!({"add": ["sam"]})).await;
+    assert_eq!(world.ok("GET", "/groups", Value::Null).await["groups"][0]["members"], json!({second: "sam"}));
+}
+
+#[tokio::test]
 async fn namesake_is_reported_and_has_no_rules_until_a_rebind() {
     let world = World::new();
     let first = world.user("sam").await;

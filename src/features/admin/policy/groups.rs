@@ -11,7 +11,7 @@ use quorumscale_cluster::WriteContext;
 use quorumscale_config::key;
 use quorumscale_policy::{user_meant_by, user_named};
 use quorumscale_state::people::{access, directory};
-use quorumscale_state::{State as View, User};
+use quorumscale_state::{State as View, User, policy_names};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -142,7 +142,18 @@ fn rewrite(view: &View, version: u64, name: &str, change: Option<&GroupChange>) 
         }
         _ => return Err(OperationError::not_found(format!("there is no {name}: see \"quorumscale groups list\""))),
     }
-    Ok(root.to_string())
+    let mut text = root.to_string();
+    // The exact text of an earlier version would bring back the users that its names meant then.
+    while changes_meanings(view, &text) {
+        text.push('\n');
+    }
+    Ok(text)
+}
+
+fn changes_meanings(view: &View, text: &str) -> bool {
+    let saved = policy_names::for_text(view, text);
+    let meant = |state: &View, name: &str| user_meant_by(state, name).map(|user| user.id);
+    policy_names::differing(view, &saved).iter().any(|name| meant(view, name) != meant(&saved, name))
 }
 
 impl GroupChange {

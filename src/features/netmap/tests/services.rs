@@ -317,7 +317,8 @@ async fn change_wakes_only_users_and_hosts() {
         (put("svc:new", &[], named("")), &[]),
         (delete("svc:unused"), &[]),
         (delete(WEB), &[one, two, user]),
-        (put(WEB, &[], named("")), &[user]),
+        (put(WEB, &[], named("")), &[]),
+        (Command::RebindName(quorumscale_state::policy_names::Rebind { name: WEB.into(), user: None }), &[user]),
     ] {
         assert_eq!(woken_by(command.clone()).await, expected.iter().copied().collect(), "{command:?}");
     }

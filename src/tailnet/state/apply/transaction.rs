@@ -339,8 +339,9 @@ impl<'a> Transaction<'a> {
         self.touched.nodes.extend(self.state.tables.nodes.keys());
     }
 
-    /// Reports a [`Change::PolicyChanged`], even if its text is the same.
-    pub fn touch_policy(&mut self) {
+    /// Reports a [`Change::PolicyChanged`], even if its text is the same, and a change to the users whose groups may differ.
+    pub fn touch_policy(&mut self, users: Vec<UserId>) {
+        self.touched.users.extend(users);
         self.touched.policy = true;
     }
 

@@ -37,6 +37,7 @@ pub(crate) fn import(txn: &mut Transaction, content: &PackedImport, options: &Im
     let import = renumbered.as_ref().unwrap_or(import);
 
     import_settings(txn, import, options.sealed)?;
+    crate::policy_names::follow::forget_all(txn);
     for user in &import.users {
         txn.put::<Users>(user.id, user.clone());
     }

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct FormerName {
     pub owner: Owner,
-    /// False for ephemeral nodes, whose names are forgotten first.
+    /// False for ephemeral and personal nodes, whose names are forgotten first.
     pub is_lasting: bool,
     /// The log index at which the name was released.
     pub index: u64,
@@ -64,7 +64,9 @@ pub(crate) fn remember(txn: &mut Transaction, node: &Node) {
     if matches!(node.owner, Owner::User(_)) && !is_target() && !is_exclusive {
         return txn.delete::<FormerNames>(&node.given_name);
     }
-    let (owner, is_lasting) = (node.owner.clone(), !node.ephemeral || is_target());
+    // A member can rename a node any number of times, which must not push out the names of servers.
+    let is_lasting = is_target() || !node.ephemeral && matches!(node.owner, Owner::Tags(_));
+    let owner = node.owner.clone();
     store(txn, &node.given_name, FormerName { owner, is_lasting, index: txn.serial(), is_exclusive });
 }
 

@@ -1,6 +1,6 @@
 //! Creates and moves bindings after the commands that change the policy, users, services or addresses.
 
-use super::{Binding, Match, Target, bound_user, in_policy, labels, target, user_key, version_of};
+use super::{Binding, Match, Target, bare, bound_user, former_names, in_policy, labels, target, user_key, version_of};
 use crate::apply::{Rank, Transaction};
 use crate::people::admission;
 use crate::table::{Nodes, PolicyNames, PolicyTable, Services, Users};
@@ -8,6 +8,8 @@ use crate::trash::{self, Deleted};
 use crate::{Service, ServiceName, State, Time, User, UserId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
+
+const FEW_KEYS: usize = 6;
 
 pub(crate) fn reconcile(txn: &mut Transaction) {
     if !txn.has_current_rules() || txn.policy().is_none() {
@@ -47,6 +49,11 @@ pub(crate) fn convert(txn: &mut Transaction) {
     }
 }
 
+/// Ends all bindings before an import, whose users can have the IDs of deleted ones.
+pub(crate) fn forget_all(txn: &mut Transaction) {
+    txn.tables.policy_names.clone().keys().for_each(|key| txn.delete::<PolicyNames>(key));
+}
+
 pub(crate) fn follow_merge(txn: &mut Transaction, from: UserId, into: UserId) {
     retarget(txn, &Target::User(from), &Target::User(into));
 }
@@ -64,7 +71,7 @@ pub(crate) fn creation_time(txn: &Transaction, name: &ServiceName) -> Time {
 }
 
 fn retarget(txn: &mut Transaction, from: &Target, to: &Target) {
-    for (key, binding) in txn.tables.policy_names.clone().iter() {
+    for (key, binding) in txn.tables.policy_names.clone().iter().filter(|(_, it)| it.targets().any(|it| it == from)) {
         let mut binding = Binding::clone(binding);
         binding.targets_mut().filter(|target| *target == from).for_each(|target| *target = to.clone());
         txn.put::<PolicyNames>(key.clone(), binding);
@@ -126,13 +133,19 @@ fn unbound(state: &State, keys: impl Iterator<Item = String>) -> BTreeSet<String
 
 fn bind_users(txn: &mut Transaction, keys: &BTreeSet<String>) {
     let mut holders = BTreeMap::<_, Vec<&User>>::new();
-    for user in txn.users().take_while(|_| !keys.is_empty()) {
+    // Most commands have one new user, and comparing is cheaper than building a key.
+    let may_match = |label: &str| keys.len() > FEW_KEYS || keys.iter().any(|key| bare(key).eq_ignore_ascii_case(label));
+    for user in txn.users().take_while(|_| !keys.is_empty()).filter(|user| labels(user).any(may_match)) {
         for key in labels(user).map(user_key).filter(|key| keys.contains(key)).collect::<BTreeSet<_>>() {
             holders.entry(key).or_default().push(user);
         }
     }
     let only_match = |(key, users): (String, Vec<&User>)| {
         let matches = in_policy(txn).users[&key].iter().filter_map(|name| best_match(name, users.iter().copied()));
+        // People choose their own names at a provider, and must not collect the rules of one after another.
+        let is_chosen =
+            |user: &User| Match::of_user(bare(&key), user) == Some(Match::ProviderName) && !bare(&key).contains('@');
+        let matches = matches.filter(|user| !is_chosen(user) || former_names(txn, user).all(|name| name.contains('@')));
         let mut matches: BTreeSet<_> = matches.map(|user| user.id).collect();
         Some((key, matches.pop_first().filter(|_| matches.is_empty())?))
     };

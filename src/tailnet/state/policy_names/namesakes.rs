@@ -96,8 +96,10 @@ impl Rebind {
         let missing = || Missing::Namesake(self.name.clone());
         let (key, holder) = holder(txn, &self.name).ok_or_else(missing)?;
         let found = describe(txn, key.clone(), &holder).filter(|it| it.user == self.user).ok_or_else(missing)?;
+        let users = target(txn, &key).and_then(Target::user).into_iter().chain(self.user);
+        let users = users.filter(|id| txn.user(*id).is_some()).collect();
         set(txn, key, Some(holder));
-        txn.touch_policy();
+        txn.touch_policy(users);
         let detail = format!("from {} to {}", found.bound_to, found.holder);
         Ok(Edited::audited(Done::Nothing, "policy.rebind", found.name, detail))
     }

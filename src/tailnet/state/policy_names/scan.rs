@@ -20,6 +20,7 @@ pub(super) struct Names {
 
 impl Names {
     pub fn of(policy: &str) -> Self {
+        let policy = &quorumscale_util::hujson::normalize(policy);
         let mut scanner = Scanner::new(quorumscale_util::text_file::without_mark(policy), &Default::default());
         let mut names = Self::default();
         while let Ok(Some(token)) = scanner.scan() {

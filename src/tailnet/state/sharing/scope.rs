@@ -36,6 +36,12 @@ impl Scope {
 }
 
 impl Share {
+    /// Returns the ports that the share opens at most, or none if only the rules decide.
+    pub fn ports(&self, state: &State) -> Vec<(u16, u16)> {
+        let is_open = || if state.has_current_rules() { self.scope == Scope::Everything } else { !has_rules(state) };
+        if self.terms.ports.is_empty() && is_open() { vec![(1, u16::MAX)] } else { self.terms.ports.clone() }
+    }
+
     /// Returns true if the share opens its ports, or all of them if it has none, without a rule. `has_rules` tells
     /// whether the policy has any for `autogroup:shared`.
     pub fn is_self_contained(&self, state: &State, has_rules: bool) -> bool {

@@ -62,7 +62,10 @@ pub async fn examples_are_valid(cluster: &Cluster, browser: &Chromium) {
     set_text(browser, POLICY).await;
     // Each example must be valid on its own, and together with the others.
     for (n, example) in examples.iter().enumerate() {
-        cluster.ok(1, &["policy", "check", "-f", &cluster.file("example.hujson", example)]);
+        // An example without rules cannot replace a policy that has some.
+        let has_rules = example.contains("\"grants\"") || example.contains("\"acls\"");
+        let example = if has_rules { example.clone() } else { example.replacen('{', "{\"grants\": [],", 1) };
+        cluster.ok(1, &["policy", "check", "-f", &cluster.file("example.hujson", &example)]);
         browser.press("Insert example").await;
         browser.click(&format!("[name=example][value='{n}']")).await;
         browser.click("dialog[open] button.main").await;
