@@ -36,7 +36,7 @@ impl TailnetSettings {
                 tokio::time::sleep(RETRY).await;
             }
         };
-        crate::restart_on_change(config, of, |lists| follow(lists)).await;
+        crate::restart_on_change(config, of, follow).await;
     }
 
     pub(crate) async fn apply_allow_lists(&self, context: &WriteContext) -> Result<(), WriteError> {

@@ -247,10 +247,12 @@ fn warn_about_namesakes(document: &Document, state: &State) {
 /// Rejects a policy that has lost its last section of rules, which would allow all traffic. `{}` asks for that.
 fn check_rules_remain(policy: &Policy, document: &Document, state: &State) {
     let Some(root) = document.root.as_ref().filter(|root| !root.properties.is_empty()) else { return };
-    let is_restricted = || {
-        let active = state.policy().and_then(|active| Policy::parse(&active.text).ok());
-        active.is_some_and(|active| active.rules.is_some_and(|rules| !rules.iter().any(Rule::allows_everything)))
+    // Parsing a very large policy again would cost more than this one's whole check.
+    let has_rules = |text: &str| {
+        text.len() > 1 << 20
+            || Policy::parse(text).is_ok_and(|it| it.rules.is_some_and(|all| !all.iter().any(Rule::allows_everything)))
     };
+    let is_restricted = || state.policy().is_some_and(|active| has_rules(&active.text));
     if policy.rules.is_none() && document.error_count() == 0 && is_restricted() {
         document.reject(
             root,
