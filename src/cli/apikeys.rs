@@ -32,16 +32,16 @@ enum Command {
     /// Create an API key
     #[command(visible_aliases = ["c", "new"])]
     Create(Create),
-    /// Expire an API key immediately, and revoke what was created with it unless the key expires itself
+    /// Expire an API key immediately, and revoke the credentials that it created, unless the key expires itself
     #[command(visible_aliases = ["revoke", "exp", "e"])]
     Expire {
         #[command(flatten)]
         selector: Selector,
-        /// List what was revoked, and revoke it even if the key is your own or was already deleted
+        /// List the revoked credentials, and revoke them even if the key is your own or was already deleted
         #[arg(long)]
         cascade: bool,
     },
-    /// Delete an API key, and revoke what was created with it unless the key deletes itself
+    /// Delete an API key, and revoke the credentials that it created, unless the key deletes itself
     #[command(visible_aliases = ["remove", "del"])]
     Delete(Selector),
 }

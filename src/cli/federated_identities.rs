@@ -126,7 +126,7 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
             const ACTION: &str = "deleting federated identity";
             let _: Value = find(context, ACTION, &id, KEY_TYPE).await?;
             context.require_confirmation(&format!(
-                "Delete federated identity {id}? Its tokens, and what was created with them, will stop working."
+                "Delete federated identity {id}? Its tokens and their credentials will stop working."
             ))?;
             let _: Value = context.client()?.call(ACTION, V2::deleteKey.at([&CURRENT_TAILNET, &id])).await?;
             context.show(format!("Federated identity {id} deleted"), &json!({ "id": id }))

@@ -46,7 +46,7 @@ enum Command {
     /// Omitted flags keep their current values, and the secret stays the same. Existing tokens lose any scopes and tags
     /// that you remove.
     Update(Update),
-    /// Delete an OAuth client, and revoke its tokens and what was created with them
+    /// Delete an OAuth client, and revoke its tokens and the credentials that they created
     #[command(visible_aliases = ["remove", "del"])]
     Delete(Selector),
 }

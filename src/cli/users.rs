@@ -78,7 +78,7 @@ enum Command {
     /// List each user's role, status and identity provider groups
     #[command(visible_alias = "groups")]
     Roles,
-    /// Set the role of a user whom an admin created: admin, network-admin, auditor or member
+    /// Set the role of a local or invited user: admin, network-admin, auditor or member
     SetRole {
         #[arg(value_name = "ROLE")]
         role: String,
