@@ -109,7 +109,9 @@ fn misplaced(path: &str) -> Option<&'static str> {
         .copied()
         .find(|key| key.rsplit('.').next().is_some_and(|own| !COMMON_NAMES.contains(&own) && matches(&letters(own))));
     let guess = GUESSES.iter().find(|(name, _)| matches(name)).map(|(_, key)| *key);
-    whole.or(by_name).or(guess)
+    // `oidc.allowed_emails` is also within three edits of `oidc.allowed_domains`.
+    let exact = GUESSES.iter().find(|(name, _)| tails.iter().any(|tail| tail == name)).map(|(_, key)| *key);
+    exact.or(whole).or(by_name).or(guess)
 }
 
 fn has_effect(key: &str, text: &str) -> bool {
