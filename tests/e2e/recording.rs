@@ -71,6 +71,7 @@ async fn enforced_sessions_are_recorded_or_refused() {
 async fn unenforced_sessions_fail_open() {
     let net = Tailnet::start(&policy("accept", false)).await;
     net.echo("no-node").await;
+    net.audits(1, "recording.fail", "no active node").await;
     let mut node = net.add_recorder(13, None).await;
     net.uses(&node).await;
     net.echo("no-process").await;

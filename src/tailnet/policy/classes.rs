@@ -14,6 +14,7 @@ use super::program::{ClassTraits, Program};
 use super::ranges::{Range, TAILNET};
 use super::services::Services;
 use super::source::{self, SourceList, SourceSet};
+use super::ssh_forwarding::Precautions;
 use super::tailnet::{Device, PolicyService, PolicyUser, Tailnet};
 use super::user_index::UserIndex;
 use super::wire_filter::ClassFilter;
@@ -74,7 +75,7 @@ pub(super) struct Class {
     /// Computed on first use.
     filter: Stamped<Arc<ClassFilter>>,
     /// For safe and for vulnerable clients.
-    ssh: [Stamped<Arc<str>>; 2],
+    ssh: [Stamped<Arc<str>>; Precautions::VARIANTS],
     pub attributes: OnceLock<Arc<Attributes>>,
 }
 
@@ -199,8 +200,8 @@ impl Classes {
     }
 
     /// Returns the cached SSH policy of a class. Only valid if all its nodes have the same SSH policy.
-    pub fn ssh(&self, class: ClassId, is_vulnerable: bool, make: impl FnOnce() -> Arc<str>) -> Arc<str> {
-        self.class(class).ssh[usize::from(is_vulnerable)].get_or_compute(self.stamp(class), make)
+    pub fn ssh(&self, class: ClassId, variant: usize, make: impl FnOnce() -> Arc<str>) -> Arc<str> {
+        self.class(class).ssh[variant].get_or_compute(self.stamp(class), make)
     }
 
     /// Returns whether the class exists, even if it is now empty.

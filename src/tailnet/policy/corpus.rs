@@ -153,7 +153,7 @@ fn node(view: &PolicyView, index: usize, topology: &Topology, captured: &Value) 
         serde_json::from_str::<Value>(&text).map_err(|e| Mismatch::Json(format!("{e}: {text}")))
     };
     same("filter", &json(view.filter_of(id(index)).to_string())?, &captured["packet_filter_rules"])?;
-    same("ssh", &json(view.ssh_of(id(index), false).to_string())?["rules"], &captured["ssh_rules"])?;
+    same("ssh", &json(view.ssh_of(id(index), Default::default()).to_string())?["rules"], &captured["ssh_rules"])?;
     let netmap = &captured["netmap"];
     if netmap.is_null() {
         return Ok(());

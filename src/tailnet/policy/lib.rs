@@ -142,7 +142,9 @@ pub use mentions::mentions;
 pub use network_options::NetworkOptions;
 pub use peer_visibility::PeerVisibility;
 pub use posture::{PUBLIC_ADDRESS, reported_attributes};
-pub use recording::{NO_RECORDER_MESSAGE, RECORDER_PORT, RecorderAction, RuleRecording, SessionRecording};
+pub use recording::{
+    NO_RECORDER_ADDRESS, NO_RECORDER_MESSAGE, RECORDER_PORT, RecorderAction, RuleRecording, SessionRecording,
+};
 pub use source::SourceList;
 pub use ssh::{NO_RECORDER_URL, SshAnswer};
 pub use ssh_forwarding::Forwarding;

@@ -14,12 +14,15 @@ use serde::Serialize;
 use std::cell::LazyCell;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
-use std::net::SocketAddr;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
 /// The TCP port of every recorder. The policy has no syntax for another one.
 pub const RECORDER_PORT: u16 = 80;
 /// The maximum number of recorders that a client receives for one rule. It gives up after 30 seconds in any case.
 pub(super) const MAX_RECORDERS: usize = 16;
+/// Stands in for a missing recorder if recording is not enforced. Nothing can listen on port 0, so the client fails at
+/// once, reports the session and lets it continue.
+pub const NO_RECORDER_ADDRESS: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 0);
 /// The banner for a session that must be recorded while no node is a recorder.
 pub const NO_RECORDER_MESSAGE: &str =
     "# This session must be recorded, but the tailnet has no recorder. Contact an administrator.\r\n";
@@ -73,6 +76,14 @@ pub struct RuleRecording {
 }
 
 impl SessionRecording {
+    pub(super) fn is_enforced(&self) -> bool {
+        match self {
+            Self::Off => false,
+            Self::To(action) => action.on_recording_failure.reject_session_with_message.is_some(),
+            Self::Impossible => true,
+        }
+    }
+
     pub(super) fn of(classes: &Classes, compiled: &CompiledSshRule) -> Self {
         let Some(Recording { is_enforced, .. }) = compiled.rule.recording else { return Self::Off };
         // A second address for the same recorder would double the time until the client tries the next one.
@@ -80,9 +91,12 @@ impl SessionRecording {
             let preferred = device.ips.iter().find(|ip| ip.is_ipv6() == classes.program.records_over_ipv6);
             Some(SocketAddr::new(*preferred.or(device.ips.first())?, RECORDER_PORT))
         };
-        let recorders: Vec<SocketAddr> = recorders(classes, compiled).into_iter().filter_map(address).collect();
+        let mut recorders: Vec<SocketAddr> = recorders(classes, compiled).into_iter().filter_map(address).collect();
         if recorders.is_empty() {
-            return if is_enforced { Self::Impossible } else { Self::Off };
+            if is_enforced {
+                return Self::Impossible;
+            }
+            recorders.push(NO_RECORDER_ADDRESS);
         }
         let on_recording_failure = FailureAction {
             reject_session_with_message: is_enforced

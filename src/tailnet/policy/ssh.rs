@@ -16,7 +16,7 @@ pub(super) const ACTION: &str = "https://unused/machine/ssh/action/$SRC_NODE_ID/
 pub const NO_RECORDER_URL: &str = "https://unused/machine/ssh/unrecorded/$SRC_NODE_ID?local_user=$LOCAL_USER";
 
 /// One rule of an `SSHPolicy`.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct SshEntry {
     pub principals: Vec<IpAddr>,
     /// Maps each requested user name to the local user that the session runs as.
@@ -27,18 +27,43 @@ pub(super) struct SshEntry {
     pub recording: SessionRecording,
     /// The rule's `forwarding`.
     pub forwarding: Option<bool>,
-    /// Whether port forwarding is unsafe on the destination.
+    /// Whether port forwarding is off unless the rule asks for it.
     pub is_withheld: bool,
+    /// Whether the server decides on the accounts that the rule doesn't name.
+    pub delegates_wildcard: bool,
 }
 
 impl SshEntry {
     pub fn new(rule: &SshRule, principals: Vec<IpAddr>, users: BTreeMap<String, String>) -> Self {
         let (check, accept_env) = (rule.check, rule.accept_env.clone());
         let (recording, forwarding) = (SessionRecording::Off, rule.forwarding);
-        Self { principals, users, check, accept_env, recording, forwarding, is_withheld: false }
+        Self {
+            principals,
+            users,
+            check,
+            accept_env,
+            recording,
+            forwarding,
+            is_withheld: false,
+            delegates_wildcard: false,
+        }
     }
 
-    pub fn wire(&self) -> Value {
+    /// Returns the entry's rules in the clients' format.
+    pub fn wire(mut self) -> Vec<Value> {
+        let mut rules = Vec::new();
+        // A user ID has too many spellings to list, but the client asks the server with the account's real name.
+        if self.delegates_wildcard && self.check.is_none() {
+            let mut named = self.clone();
+            named.users.remove("*");
+            rules.extend(named.users.values().any(|local| !local.is_empty()).then(|| named.rule()));
+            self.check = Some(CheckPeriod::Always);
+        }
+        rules.push(self.rule());
+        rules
+    }
+
+    fn rule(&self) -> Value {
         let principals: Vec<Value> = self.principals.iter().map(|ip| json!({ "nodeIP": ip })).collect();
         let mut action = if self.check.is_some() {
             json!({ "holdAndDelegate": ACTION })

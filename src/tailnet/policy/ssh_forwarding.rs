@@ -1,4 +1,4 @@
-//! Decides what an SSH session may forward.
+//! Decides what an SSH session may forward, and works around the flaws of a destination's client.
 //!
 //! On some clients, port forwarding lets any login act as root. Rules allow it there only if they grant root anyway.
 
@@ -8,6 +8,7 @@ use super::recording::SessionRecording;
 use super::ssh::{self, SshEntry};
 use super::wire_ssh;
 use quorumscale_state::{Node, NodeId, SshForwarding, State, Time};
+use quorumscale_tailcfg::Vulnerability;
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
@@ -25,15 +26,49 @@ impl SshEntry {
     }
 }
 
-/// Marks the entries whose sources would gain something from acting as root.
-pub(super) fn withhold(entries: &mut [SshEntry]) {
-    // The first match wins, so these sources get root only after a check or with a recording.
-    let mut restricted = BTreeSet::<IpAddr>::new();
-    for entry in entries {
-        let allows_root = entry.allows_local_user("root");
-        entry.is_withheld = !allows_root || entry.principals.iter().any(|ip| restricted.contains(ip));
-        if allows_root && (entry.check.is_some() || entry.recording != SessionRecording::Off) {
-            restricted.extend(&entry.principals);
+/// The restrictions that depend on the destination's release, or on the cluster's.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Precautions {
+    /// Whether port forwarding lets any login act as root.
+    forwards_as_root: bool,
+    /// Whether the client accepts root's user ID for `autogroup:nonroot`.
+    admits_root: bool,
+    /// Whether enforced recording turns port forwarding off. It waits until a rule can set `forwarding`.
+    protects_recording: bool,
+}
+
+impl Precautions {
+    /// The number of different values.
+    pub const VARIANTS: usize = 8;
+
+    fn of(state: &State, node: &Node, now: Time) -> Self {
+        Self {
+            forwards_as_root: state.ssh_forwarding(node, now) == SshForwarding::Withheld,
+            admits_root: Vulnerability::RootById.is_in(&node.hostinfo),
+            protects_recording: state.has_current_rules(),
+        }
+    }
+
+    /// Returns a number below [`Self::VARIANTS`] that identifies this value.
+    pub fn variant(self) -> usize {
+        usize::from(self.forwards_as_root)
+            + 2 * usize::from(self.admits_root)
+            + 4 * usize::from(self.protects_recording)
+    }
+
+    /// Marks the entries that need a precaution.
+    pub fn mark(self, entries: &mut [SshEntry]) {
+        // The first match wins, so these sources get root only after a check or with a recording.
+        let mut restricted = BTreeSet::<IpAddr>::new();
+        for entry in entries {
+            let allows_root = entry.allows_local_user("root");
+            let gains_from_root = !allows_root || entry.principals.iter().any(|ip| restricted.contains(ip));
+            entry.is_withheld = (self.forwards_as_root && gains_from_root)
+                || (self.protects_recording && entry.recording.is_enforced());
+            entry.delegates_wildcard = self.admits_root && gains_from_root && entry.users.contains_key("*");
+            if allows_root && (entry.check.is_some() || entry.recording != SessionRecording::Off) {
+                restricted.extend(&entry.principals);
+            }
         }
     }
 }
@@ -41,7 +76,8 @@ pub(super) fn withhold(entries: &mut [SshEntry]) {
 impl PolicyView {
     /// Returns the node's `SSHPolicy` as JSON (docs/contributing/protocol.md, "SSH policy").
     pub fn ssh_policy(&self, state: &State, node: &Node, now: Time) -> std::sync::Arc<str> {
-        self.ssh_of(node.id, !self.policy.ssh.is_empty() && is_withheld(state, node, now))
+        let precautions = (!self.policy.ssh.is_empty()).then(|| Precautions::of(state, node, now));
+        self.ssh_of(node.id, precautions.unwrap_or_default())
     }
 
     /// Returns what a session may forward, according to the rule that decides [`Self::ssh_answer`].
@@ -49,17 +85,11 @@ impl PolicyView {
         let ends = self.classes.classified(source).zip(self.classes.classified(to.id));
         let allowed = ends.and_then(|(from, classified)| {
             let mut entries = wire_ssh::entries(&self.classes, classified);
-            if is_withheld(state, to, now) {
-                withhold(&mut entries);
-            }
+            Precautions::of(state, to, now).mark(&mut entries);
             ssh::deciding(&entries, &from.device, local_user).map(SshEntry::allowed_forwarding)
         });
         allowed.unwrap_or(Forwarding { agent: false, ports: false })
     }
-}
-
-fn is_withheld(state: &State, node: &Node, now: Time) -> bool {
-    state.ssh_forwarding(node, now) == SshForwarding::Withheld
 }
 
 /// Rejects the fields that would make the policy invalid on a replica of the previous release.

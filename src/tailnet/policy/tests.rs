@@ -243,7 +243,7 @@ fn default_policy_allows_all_except_ssh() {
     let filter = policy.packet_filter(alice);
     assert!(filter.contains(r#""100.64.0.0-100.115.91.255""#), "{filter}");
     assert!(filter.contains(r#""DstPorts":[{"IP":"*","Ports":{"First":0,"Last":65535}}]"#), "{filter}");
-    assert_eq!(&*policy.ssh_of(alice.id, false), r#"{"rules":[]}"#);
+    assert_eq!(&*policy.ssh_of(alice.id, Default::default()), r#"{"rules":[]}"#);
 }
 
 #[test]

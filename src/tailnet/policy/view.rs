@@ -9,6 +9,7 @@ use super::classes::{ClassId, Classes, ClassifiedDevice};
 use super::peer_visibility::RouteAccessByClass;
 use super::program::Program;
 use super::ssh::{self, SshAnswer};
+use super::ssh_forwarding::Precautions;
 use super::tailnet::{Device, PolicyService, PolicyUser, Tailnet};
 use super::wire_filter::PacketFilter;
 use super::wire_ssh;
@@ -242,14 +243,14 @@ impl PolicyView {
     }
 
     /// Like [`PolicyView::ssh_policy`], but takes a node ID.
-    pub(super) fn ssh_of(&self, node: NodeId, is_vulnerable: bool) -> Arc<str> {
+    pub(super) fn ssh_of(&self, node: NodeId, precautions: Precautions) -> Arc<str> {
         static NO_RULES: LazyLock<Arc<str>> = LazyLock::new(|| r#"{"rules":[]}"#.into());
         match self.classes.classified(node) {
             Some(classified) if !self.policy.ssh.is_empty() => {
-                let make = || wire_ssh::policy(&self.classes, classified, is_vulnerable).into();
+                let make = || wire_ssh::policy(&self.classes, classified, precautions).into();
                 match wire_ssh::applies_to_itself(&self.classes, classified.class) {
                     true => make(),
-                    false => self.classes.ssh(classified.class, is_vulnerable, make),
+                    false => self.classes.ssh(classified.class, precautions.variant(), make),
                 }
             }
             _ => NO_RULES.clone(),

@@ -6,18 +6,17 @@ use super::document_rules::SshUser;
 use super::program::CompiledSshRule;
 use super::recording::SessionRecording;
 use super::ssh::{SshEntry, local_part};
+use super::ssh_forwarding::Precautions;
 use super::tailnet::Device;
 use quorumscale_state::Owner;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 /// Renders a node's `SSHPolicy`. It is the same for the whole class, unless a rule lists each node's own addresses.
-pub(super) fn policy(classes: &Classes, classified: &ClassifiedDevice, is_vulnerable: bool) -> String {
+pub(super) fn policy(classes: &Classes, classified: &ClassifiedDevice, precautions: Precautions) -> String {
     let mut entries = entries(classes, classified);
-    if is_vulnerable {
-        super::ssh_forwarding::withhold(&mut entries);
-    }
-    serde_json::json!({ "rules": entries.iter().map(SshEntry::wire).collect::<Vec<_>>() }).to_string()
+    precautions.mark(&mut entries);
+    serde_json::json!({ "rules": entries.into_iter().flat_map(SshEntry::wire).collect::<Vec<_>>() }).to_string()
 }
 
 /// Returns whether a rule gives each tagged node in the class an entry for only its own addresses. With `localpart:`,

@@ -15,7 +15,7 @@ use http::{StatusCode, header};
 use quorumscale_cluster::Cluster;
 use quorumscale_cluster::journal::Journal;
 use quorumscale_limits::FailureLimiter;
-use quorumscale_policy::CompiledPolicies;
+use quorumscale_policy::{CompiledPolicies, NO_RECORDER_ADDRESS};
 use quorumscale_state::NodeId;
 use quorumscale_tailcfg::{NodeKey, one_line};
 use serde::Deserialize;
@@ -29,6 +29,8 @@ const MAX_REQUEST: usize = 16 << 10;
 
 /// The number of bytes of the client's errors that an entry keeps.
 const MAX_REASON: usize = 500;
+
+const NO_RECORDER: &str = "no active node has the recorder's tag";
 
 /// Returns a router for both endpoints.
 pub(super) fn router(cluster: &Cluster, policies: Arc<CompiledPolicies>, journal: Journal) -> Router {
@@ -108,7 +110,7 @@ async fn reject(
     Path(source): Path<u64>,
     Query(RejectQuery { local_user }): Query<RejectQuery>,
 ) -> Json<Value> {
-    let reason = "no active node has the recorder's tag".into();
+    let reason = NO_RECORDER.into();
     let failure = Failure { action: "recording.reject", source: NodeId(source), node_key: None, local_user, reason };
     // The client would retry an error for 30 minutes.
     if let Err(error) = log.report(&peer, failure).await {
@@ -121,6 +123,9 @@ impl Attempt {
     /// Returns the recorder and the error, without the client's prefixes that repeat the address.
     fn describe(&self) -> String {
         let Self { recorder, failure_message } = self;
+        if *recorder == NO_RECORDER_ADDRESS {
+            return NO_RECORDER.into();
+        }
         let error = failure_message.rsplit("\": ").next().unwrap_or_default().trim_start_matches("recording: ");
         format!("recorder {}: {error}", recorder.ip())
     }

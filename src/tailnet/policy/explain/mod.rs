@@ -232,7 +232,7 @@ impl<'e> Explainer<'e> {
         let bytes = classes.ssh_bytes(node);
         self.budget.fits(2 * bytes)?;
         self.budget.spend(200 + bytes / 4)?;
-        Ok(client_rules::ssh(&wire_ssh::policy(classes, classified, false)))
+        Ok(client_rules::ssh(&wire_ssh::policy(classes, classified, Default::default())))
     }
 }
 

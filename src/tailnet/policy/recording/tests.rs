@@ -1,7 +1,9 @@
 use crate::explain::{AccessVerdict, Explanation, Question, explain};
 use crate::tailnet::{PolicyService, Tailnet};
 use crate::tests::{run, set, tailnet};
-use crate::{CompiledPolicies, NO_RECORDER_URL, Policy, PolicyView, SessionRecording, ViewDiff, comparison};
+use crate::{
+    CompiledPolicies, NO_RECORDER_ADDRESS, NO_RECORDER_URL, Policy, PolicyView, SessionRecording, ViewDiff, comparison,
+};
 use quorumscale_state::{Command, Expiry, NodeId, State};
 use serde_json::{Value, json};
 
@@ -33,7 +35,7 @@ fn world(policy: &Value) -> State {
 }
 
 fn action(view: &PolicyView) -> Value {
-    serde_json::from_str::<Value>(&view.ssh_of(SERVER, false)).unwrap()["rules"][0]["action"].take()
+    serde_json::from_str::<Value>(&view.ssh_of(SERVER, Default::default())).unwrap()["rules"][0]["action"].take()
 }
 
 #[test]
@@ -76,12 +78,27 @@ fn destinations_follow_their_recorders() {
 
 #[test]
 fn only_enforced_rules_fail_closed() {
-    for (is_enforced, fields, without) in [(true, 3, SessionRecording::Impossible), (false, 1, SessionRecording::Off)] {
+    for (is_enforced, fields, reported) in [(true, 3, Value::Null), (false, 1, json!([NO_RECORDER_ADDRESS]))] {
         let mut state = world(&policy(json!({"action": "check", "enforceRecorder": is_enforced})));
         let policies = CompiledPolicies::default();
         assert_eq!(action(&policies.in_force(&state))["onRecordingFailure"].as_object().unwrap().len(), fields);
         run(&mut state, Command::DeleteNode { id: RECORDER });
-        assert_eq!(policies.in_force(&state).ssh_recording(LAPTOP, SERVER, "root"), without);
+        let view = policies.in_force(&state);
+        assert_eq!(view.ssh_recording(LAPTOP, SERVER, "root") == SessionRecording::Impossible, is_enforced);
+        assert_eq!(action(&view)["recorders"], reported);
+    }
+}
+
+#[test]
+fn enforced_recording_turns_port_forwarding_off() {
+    for (changes, ports) in
+        [(json!({}), false), (json!({"forwarding": true}), true), (json!({"enforceRecorder": false}), true)]
+    {
+        let state = world(&policy(changes));
+        let (view, server) = (CompiledPolicies::default().in_force(&state), state.node(SERVER).unwrap());
+        let sent: Value = serde_json::from_str(&view.ssh_policy(&state, server, state.clock())).unwrap();
+        assert_eq!(sent["rules"][0]["action"]["allowLocalPortForwarding"], ports);
+        assert_eq!(view.ssh_forwarding(&state, LAPTOP, server, "root", state.clock()).ports, ports);
     }
 }
 

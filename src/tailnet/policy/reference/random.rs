@@ -281,7 +281,7 @@ fn compare(view: &PolicyView, reference: &Reference, known: &mut Known) {
     for (index, device) in devices.iter().enumerate() {
         let id = device.id;
         assert_eq!(sorted(&view.filter_of(id)), sorted(&reference.filter(index)), "the filter of {device:?}");
-        assert_eq!(&*view.ssh_of(id, false), reference.ssh(index), "the SSH rules of {device:?}");
+        assert_eq!(&*view.ssh_of(id, Default::default()), reference.ssh(index), "the SSH rules of {device:?}");
         assert_eq!(view.attributes_of(id), reference.attributes(index), "the attributes of {device:?}");
         let names = reference.tailnet.services.iter().map(|service| &service.name);
         let usable: Vec<ServiceName> = names.clone().filter(|name| reference.may_use(index, name)).cloned().collect();

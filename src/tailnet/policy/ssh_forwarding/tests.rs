@@ -1,6 +1,6 @@
 use crate::client_messages::{MessageSettings, next_change};
 use crate::tests::{run, set, tailnet};
-use crate::{Budget, CompiledPolicies, Policy};
+use crate::{Budget, CompiledPolicies, Policy, SshAnswer};
 use quorumscale_state::{Command, Node, NodeId, State, Time};
 use serde_json::{Value, json};
 
@@ -49,6 +49,31 @@ fn forwarding_never_gives_more_than_the_rule() {
             let after_check = view.ssh_forwarding(&state, node.id, &node, "deploy", NOW);
             assert_eq!(after_check, super::Forwarding { agent, ports }, "{version}: {rules:?}");
         }
+    }
+}
+
+#[test]
+fn server_decides_on_unnamed_accounts_if_the_client_admits_root() {
+    let nonroot = json!(["deploy", "autogroup:nonroot"]);
+    for (users, version, expected) in [
+        (&nonroot, "1.96.5", &[(false, true), (true, false)][..]),
+        (&nonroot, "1.104.4", &[(true, true)]),
+        (&json!(["autogroup:nonroot"]), "1.96.5", &[(true, false)]),
+        (&json!(["root", "autogroup:nonroot"]), "1.96.5", &[(true, true)]),
+    ] {
+        let mut state = tailnet(&["alice"]);
+        set(&mut state, &policy(&[json!({"users": users})]));
+        let (view, node) = (CompiledPolicies::default().in_force(&state), server(&state, version));
+        let sent: Value = serde_json::from_str(&view.ssh_policy(&state, &node, NOW)).unwrap();
+        let mut found = Vec::new();
+        for rule in sent["rules"].as_array().unwrap() {
+            let (has_wildcard, accepts) = (rule["sshUsers"]["*"] == "=", rule["action"]["accept"] == true);
+            assert_eq!(rule["action"]["holdAndDelegate"] == crate::ssh::ACTION, !accepts);
+            found.push((has_wildcard, accepts));
+        }
+        assert_eq!(found, expected, "{version}: {users}");
+        assert_eq!(view.ssh_answer(node.id, node.id, "www"), SshAnswer::Accepted);
+        assert_eq!(view.ssh_answer(node.id, node.id, "root") == SshAnswer::Accepted, users[0] == "root");
     }
 }
 
