@@ -298,7 +298,7 @@ mod tests {
         for empty in ["", " \n", "// nothing yet\n"] {
             std::fs::write(&watcher.path, empty).expect("a file");
             let fault = watcher.poll().await.expect("a fault");
-            assert!(fault.ends_with("the policy is empty; to allow all traffic, use {}"), "{fault}");
+            assert!(fault.ends_with("the policy is empty; to allow all traffic, add a rule for \"*\""), "{fault}");
         }
         std::fs::write(&watcher.path, "{\"acl\": []}").expect("a file");
         let fault = watcher.poll().await.expect("a fault");

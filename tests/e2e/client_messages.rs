@@ -34,7 +34,7 @@ async fn health_messages_track_their_causes() {
 
     cluster.set_policy(at, r#"{"grants": []}"#);
     laptop.prints(STATUS, "The access policy has no rule").await;
-    cluster.set_policy(at, "{}");
+    cluster.set_policy(at, r#"{"grants": [{"src": ["*"], "dst": ["*"], "ip": ["*"]}]}"#);
     laptop.omits(STATUS, "The access policy has no rule").await;
 
     cluster.cli(at, "nodes approve -i 1 --revoke");

@@ -244,9 +244,9 @@ fn warn_about_namesakes(document: &Document, state: &State) {
     }
 }
 
-/// Rejects a policy that has lost its last section of rules, which would allow all traffic. `{}` asks for that.
+/// Rejects a policy that has lost its last section of rules, which would allow all traffic.
 fn check_rules_remain(policy: &Policy, document: &Document, state: &State) {
-    let Some(root) = document.root.as_ref().filter(|root| !root.properties.is_empty()) else { return };
+    let Some(root) = document.root.as_ref() else { return };
     // Parsing a very large policy again would cost more than this one's whole check.
     let has_rules = |text: &str| {
         text.len() > 1 << 20

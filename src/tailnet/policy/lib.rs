@@ -294,7 +294,7 @@ impl Policy {
     pub fn refuse_empty(text: &str) -> Result<(), PolicyError> {
         match hujson::Document::read(&quorumscale_util::hujson::normalize(text))?.root {
             Some(_) => Ok(()),
-            None => Err(PolicyError::new("the policy is empty; to allow all traffic, use {}".into())),
+            None => Err(PolicyError::new("the policy is empty; to allow all traffic, add a rule for \"*\"".into())),
         }
     }
 

@@ -9,8 +9,9 @@ fn removing_the_last_section_of_rules_is_refused() {
     set(&mut state, r#"{"grants": [{"src": ["*"], "dst": ["*"], "ip": ["*"]}]}"#);
     assert!(Policy::check(only_groups, &state).is_ok());
     set(&mut state, r#"{"grants": [{"src": ["*"], "dst": ["*"], "ip": ["22"]}]}"#);
-    assert!(Policy::check(only_groups, &state).unwrap_err().0.contains("would allow all traffic"));
-    assert!(Policy::check("{}", &state).is_ok());
+    for text in [only_groups, "{}", "{\n// \"grants\": []\n}"] {
+        assert!(Policy::check(text, &state).unwrap_err().0.contains("would allow all traffic"), "{text}");
+    }
 }
 
 #[test]

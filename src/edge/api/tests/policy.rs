@@ -54,7 +54,7 @@ async fn empty_policy_is_rejected() {
         for (method, path) in [("PUT", "/policy"), ("POST", "/policy/check")] {
             let (status, text) = world.error(method, path, empty.clone()).await;
             assert_eq!(status, 409, "{empty}");
-            assert!(text.ends_with("the policy is empty; to allow all traffic, use {}"), "{text}");
+            assert!(text.ends_with("the policy is empty; to allow all traffic, add a rule for \"*\""), "{text}");
         }
     }
     assert_eq!(world.ok("GET", "/policy", Value::Null).await["policy"], VALID_POLICY);
