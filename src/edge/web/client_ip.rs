@@ -29,7 +29,8 @@ pub struct TrustedProxies {
 /// The maximum number of peers to warn about. Any client can trigger a warning, so the set must be bounded.
 const MAX_LOGGED: usize = 16;
 
-/// The headers that carry a single client address, in order of precedence.
+/// The headers that carry a single client address, in order of precedence. Most proxies set only [`CHAIN`] and pass
+/// these on from the client, so they count only without it.
 const SINGLE: [&str; 2] = ["true-client-ip", "x-real-ip"];
 const CHAIN: &str = "x-forwarded-for";
 
@@ -50,8 +51,10 @@ impl TrustedProxies {
         if !self.trusts(peer) {
             return peer;
         }
-        let named = SINGLE.iter().find_map(|name| address(headers.get(*name)?.to_str().ok()?));
-        named.or_else(|| self.client_in_chain(headers)).unwrap_or(peer)
+        if headers.contains_key(CHAIN) {
+            return self.client_in_chain(headers).unwrap_or(peer);
+        }
+        SINGLE.iter().find_map(|name| address(headers.get(*name)?.to_str().ok()?)).unwrap_or(peer)
     }
 
     /// Returns true the first time that this untrusted peer sends a forwarding header.
@@ -72,8 +75,9 @@ impl TrustedProxies {
     /// Returns the rightmost untrusted address in `X-Forwarded-For`, because the client could have forged any entry
     /// before it. If all entries are trusted, returns the first.
     fn client_in_chain(&self, headers: &HeaderMap) -> Option<IpAddr> {
-        let values = headers.get_all(CHAIN).iter().filter_map(|value| value.to_str().ok());
-        let hops: Vec<&str> = values.flat_map(|value| value.split(',')).collect();
+        // The client's own bytes must not hide the address that the proxy appended to them.
+        let values: Vec<_> = headers.get_all(CHAIN).iter().map(|it| String::from_utf8_lossy(it.as_bytes())).collect();
+        let hops: Vec<&str> = values.iter().flat_map(|value| value.split(',')).collect();
         let mut client = None;
         for hop in hops.into_iter().rev() {
             let Some(hop) = address(hop) else { break };
@@ -163,8 +167,11 @@ mod tests {
     #[test]
     fn forwarding_header_precedence() {
         let all = [("x-forwarded-for", "1.1.1.1"), ("true-client-ip", "2.2.2.2"), ("x-real-ip", "3.3.3.3")];
-        assert_eq!(client("10.0.0.1", &all), "2.2.2.2");
-        assert_eq!(client("10.0.0.1", &[all[0], all[2]]), "3.3.3.3");
+        assert_eq!(client("10.0.0.1", &all), "1.1.1.1");
+        assert_eq!(client("10.0.0.1", &[("x-forwarded-for", "é, 1.1.1.1"), all[1]]), "1.1.1.1");
+        assert_eq!(client("10.0.0.1", &[("x-forwarded-for", "nonsense"), all[1]]), "10.0.0.1");
+        assert_eq!(client("10.0.0.1", &all[1..]), "2.2.2.2");
+        assert_eq!(client("10.0.0.1", &all[2..]), "3.3.3.3");
         assert_eq!(client("::ffff:10.0.0.1", &all[..1]), "1.1.1.1");
         assert_eq!(client("10.0.0.1", &[]), "10.0.0.1");
     }
