@@ -90,10 +90,11 @@ impl Components<'_> {
         let socket_debug =
             metrics::router(recorder.clone(), debug::pages(&debug_context), |pages| pages).layer(hosted_debug.clone());
         let access = debug::DebugAccess::of_this_process(cluster.clone());
-        let guard = |pages| quorumscale_api::limited(access.guard(pages), cluster.clone(), config.limits);
-        let metrics = metrics::router(recorder, debug::pages(&debug_context), guard)
-            .layer(hosted_debug)
-            .merge(node_metrics(api.clone()));
+        let limited = |pages| quorumscale_api::limited(pages, cluster.clone(), config.limits);
+        let per_node = limited(access.clone().for_auditors().guard(node_metrics(api.clone())));
+        let guard = |pages| limited(access.guard(pages));
+        let metrics =
+            metrics::router(recorder, debug::pages(&debug_context), guard).layer(hosted_debug).merge(per_node);
         let public =
             quorumscale_web::common(public, quorumscale_web::TrustedProxies::new(config.trusted_proxies.clone()))
                 .layer(Extension(quorumscale_web::PublicOrigin::new(server_url.clone(), config.tls.is_some())))

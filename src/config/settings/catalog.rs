@@ -358,8 +358,8 @@ declare! {
             in_headscale(), label("Client logs"), help("Lets clients send their logs to Tailscale."),
             manual("reference/configuration#relays-and-logs");
         METRICS_PER_NODE: Boolean = "metrics.per_node", Value("false"),
-            "Serves each node's name, status and traffic at /metrics/nodes on the metrics port, without \
-             authentication.",
+            "Serves each node's name, status and traffic at /metrics/nodes on the metrics port. Requests need \
+             an auditor's API key.",
             label("Per-machine metrics"), manual("guides/troubleshooting#per-node-metrics");
     }
     "Outbound requests" for Admin, manual("guides/webhooks#allowed-addresses") {

@@ -19,7 +19,7 @@ use tokio::sync::Semaphore;
 
 const DISABLED: &str = "per-node metrics are disabled: run \"quorumscale settings set metrics.per_node true\"\n";
 
-/// Returns the router. The page is off by default, because it reveals the nodes' names without authentication.
+/// Returns the router. The page reveals the nodes' names, so the caller must guard it.
 pub fn router(cluster: Cluster, history: Arc<History>, is_enabled: Live<bool>) -> Router {
     let rendering = Arc::new(Semaphore::new(1));
     let page = move || respond(cluster.clone(), history.clone(), is_enabled.get(), rendering.clone());

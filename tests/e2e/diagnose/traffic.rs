@@ -31,16 +31,20 @@ pub async fn conditions_are_reported(net: &Tailnet) {
     assert!(home["relays"][0]["latencyMs"].is_number() && home["relays"][0]["name"] != "", "{home:#}");
     // Nobody has looked at this node, so its replica took the sample.
     net.cli("settings set metrics.per_node true");
+    assert!(metrics(net, "").contains("access denied"));
+    let key = net.cli("apikeys create --role auditor");
     let is_sampled =
-        || metrics(net).contains(r#"quorumscale_node_traffic_bytes_total{id="4",node="office",path="relay"}"#);
+        || metrics(net, &key).contains(r#"quorumscale_node_traffic_bytes_total{id="4",node="office",path="relay"}"#);
     eventually("the node is sampled in the background", 3 * TIMEOUT, is_sampled).await;
-    assert!(metrics(net).contains("quorumscale_node_udp{id=\"3\",node=\"hotel\"} 0\n"));
+    assert!(metrics(net, &key).contains("quorumscale_node_udp{id=\"3\",node=\"hotel\"} 0\n"));
     net.cli("settings unset metrics.per_node");
-    eventually("the metrics are off", TIMEOUT, || metrics(net).starts_with("per-node metrics are disabled")).await;
+    eventually("the metrics are off", TIMEOUT, || metrics(net, &key).starts_with("per-node metrics are disabled"))
+        .await;
 }
 
-fn metrics(net: &Tailnet) -> String {
-    net.lan.shell(host_of(2), "curl -sS --noproxy '*' http://127.0.0.1:9090/metrics/nodes")
+fn metrics(net: &Tailnet, key: &str) -> String {
+    let header = format!("-H 'Authorization: Bearer {}'", key.trim());
+    net.lan.shell(host_of(2), &format!("curl -sS --noproxy '*' {header} http://127.0.0.1:9090/metrics/nodes"))
 }
 
 /// Waits until a replica lists the node with at least this much relayed traffic. Listing takes no samples.

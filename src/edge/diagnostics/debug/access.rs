@@ -20,13 +20,14 @@ use subtle::ConstantTimeEq;
 const FORWARDED: [&str; 5] = ["x-forwarded-for", "x-forwarded-host", "x-real-ip", "forwarded", "via"];
 
 const DENIED: &str = "debug access denied: send an admin's API key as a bearer token or as the user name, or request \
-     this page on the admin socket\n";
+     this page on the admin socket. For /metrics/nodes, send an auditor's key\n";
 const UNVERIFIED: &str = "this replica cannot verify API keys now: request this page on the admin socket\n";
 
 /// Specifies which clients may access the debug pages.
 #[derive(Clone)]
 pub struct DebugAccess {
     authenticator: Authenticator,
+    permission: Permission,
     /// The address in the environment variable `TS_ALLOW_DEBUG_IP`.
     address: Option<IpAddr>,
     /// The file named by `TS_DEBUG_KEY_PATH`, which holds the key for `?debugkey=`. It is read on every request.
@@ -38,9 +39,15 @@ impl DebugAccess {
     pub fn of_this_process(cluster: Cluster) -> Self {
         Self {
             authenticator: Authenticator::new(cluster),
+            permission: Permission::Administer,
             address: std::env::var("TS_ALLOW_DEBUG_IP").ok().and_then(|text| text.parse().ok()),
             key_path: std::env::var_os("TS_DEBUG_KEY_PATH").map(PathBuf::from),
         }
+    }
+
+    /// Also accepts the API keys of roles that can only view the tailnet.
+    pub fn for_auditors(self) -> Self {
+        Self { permission: Permission::ReadTailnet, ..self }
     }
 
     /// Wraps `pages` so that unauthorized requests are rejected.
@@ -56,7 +63,7 @@ impl DebugAccess {
         let key = presented(&request.headers).and_then(|text| PresentedKey::parse(&text));
         let key = key.ok_or(StatusCode::UNAUTHORIZED)?;
         match self.authenticator.api_key(&key).await {
-            Ok((_, authority)) if Permission::Administer.extent(authority.role).is_some() => Ok(()),
+            Ok((_, authority)) if self.permission.extent(authority.role).is_some() => Ok(()),
             Ok(_) => Err(StatusCode::FORBIDDEN),
             Err(error) if matches!(error.kind(), ErrorKind::Unauthenticated) => Err(StatusCode::UNAUTHORIZED),
             Err(_) => Err(StatusCode::SERVICE_UNAVAILABLE),
@@ -108,7 +115,7 @@ mod tests {
             node_expiry: std::time::Duration::ZERO,
             ephemeral_timeout: std::time::Duration::from_secs(120),
         };
-        DebugAccess { authenticator: Authenticator::new(Cluster::in_memory(settings)), address, key_path }
+        DebugAccess { address, key_path, ..DebugAccess::of_this_process(Cluster::in_memory(settings)) }
     }
 
     async fn status_for(access: &DebugAccess, from: &str, uri: &str, forwarded: bool) -> u16 {
