@@ -18,6 +18,8 @@ async fn sessions_need_the_certificate_that_all_replicas_share() {
     .await;
 
     let link = link(1);
+    let invite: Value = serde_json::from_str(&lan.cli(1, "users invite bob -o json")).expect("JSON");
+    assert_eq!(invite["certificateFingerprint"], link["certificateFingerprint"]);
     let (secure, _) = link["url"].as_str().and_then(|url| url.split_once("/console/")).expect("a URL");
     assert!(secure.starts_with("https://"), "{link}");
     let curl = |arguments: String| lan.shell(20, &format!("curl -sik --noproxy '*' {arguments}"));

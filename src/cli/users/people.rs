@@ -133,6 +133,12 @@ async fn invite(context: &mut Context<'_>, body: Value) -> Result<(), Error> {
             "{step}. They are {user} with the role {}. The link works once, until {:.10}.",
             invite.role, invite.expires_at
         )));
+        if let Some(fingerprint) = &invite.certificate_fingerprint {
+            context.eprintln(
+                "Their browser will warn about the cluster's own certificate. Send them its SHA-256 fingerprint:",
+            );
+            context.eprintln(&format!("  {}", sanitize(fingerprint)));
+        }
     }
     Ok(())
 }

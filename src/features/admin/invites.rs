@@ -44,6 +44,9 @@ pub struct UserInvite {
     /// The link, which only the response to its creation contains.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub url: Option<String>,
+    /// The SHA-256 fingerprint of the cluster's own certificate, if the link uses it. Browsers warn about that certificate.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub certificate_fingerprint: Option<String>,
     pub inviter_id: Option<String>,
     pub expires_at: String,
     /// When the mail server accepted the link.
@@ -80,6 +83,7 @@ pub fn get(options: &Options, view: &View, id: &str) -> Result<UserInvite, Opera
         role: user.access.role.name().into(),
         is_existing_user: user.created < invite.created,
         url: None,
+        certificate_fingerprint: None,
         inviter_id: invite.inviter.map(|user| user.to_string()),
         expires_at: invite.expires.to_string(),
         emailed_at: None,

@@ -15,7 +15,7 @@ impl Describe for Option<Extension<ConsoleCertificate>> {
 }
 
 /// Returns the HTTPS URL on the same port, if `server` is a plain URL on a network.
-pub(super) fn over_https(server: &str) -> Option<String> {
+pub(crate) fn over_https(server: &str) -> Option<String> {
     let url = server.parse::<Uri>().ok().filter(|url| url.scheme_str() == Some("http"))?;
     let host = url.host().filter(|host| !quorumscale_web::is_loopback_host(host))?;
     Some(format!("https://{host}:{}", url.port_u16().unwrap_or(80)))

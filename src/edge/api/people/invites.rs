@@ -1,12 +1,14 @@
 //! Invitations to create a built-in account.
 
 use crate::Options;
+use crate::console::certificate::{ConsoleCertificate, over_https};
 use crate::rest::body::Body;
 use crate::rest::json::Json;
 use crate::rest::operation::Operation;
 use crate::rest::request::ReadState;
 use crate::route::operation;
 use crate::types::Empty;
+use axum::Extension;
 use axum::extract::{Path, State};
 use quorumscale_admin::auth::Principal;
 use quorumscale_admin::error::OperationError;
@@ -42,12 +44,16 @@ async fn invite(
     State(options): State<Arc<Options>>,
     principal: Principal,
     ctx: WriteContext,
+    certificate: Option<Extension<ConsoleCertificate>>,
     Body(request): Body<InviteRequest>,
 ) -> Result<Json<UserInvite>, OperationError> {
     if request.name.is_empty() {
         return Err(OperationError::bad_request("specify the name of the user to invite"));
     }
-    Ok(Json(create(&options, &principal, ctx, &[request]).await?.remove(0)))
+    let invite = create(&options, &principal, ctx, &[request]).await?.remove(0);
+    let certificate = certificate.filter(|_| over_https(&options.server_url.get()).is_some());
+    let certificate_fingerprint = certificate.and_then(|Extension(certificate)| certificate.0.get());
+    Ok(Json(UserInvite { certificate_fingerprint, ..invite }))
 }
 
 async fn delete(

@@ -24,7 +24,8 @@ const NAME = {
 const EMAIL = { name: "email", label: "Email address", type: "email", placeholder: "Optional" };
 
 /** @param {Invite} invite */
-function showLink({ user, role, email, url, expiresAt, emailError, emailState, isExistingUser, warnings }) {
+function showLink(invite) {
+  const { user, role, email, url, expiresAt, emailError, emailState, isExistingUser, warnings } = invite;
   resync();
   return dialog(`Invitation for ${user}`, (close) => [
     warnings?.map((warning) => callout("warn", "Reused name", warning)),
@@ -49,6 +50,10 @@ function showLink({ user, role, email, url, expiresAt, emailError, emailState, i
       ` Their role is ${ROLES.find(({ value }) => value === role)?.label ?? role}.`,
     ),
     copyable(url ?? ""),
+    invite.certificateFingerprint && [
+      h("p", {}, "Their browser will warn about the cluster's own certificate. Send them its SHA-256 fingerprint:"),
+      copyable(invite.certificateFingerprint),
+    ],
     h("div", { class: "actions" }, button("Done", close, { class: "main" })),
   ]);
 }
