@@ -4,7 +4,7 @@ use super::context::Context;
 use super::error::Error;
 use super::s3::S3Args;
 use quorumscale_cluster::archive::{RecoveryError, Storage, recover};
-use quorumscale_cluster::backup::{Backup, BackupError, EncryptionKey, RemoteBackup};
+use quorumscale_cluster::backup::{Backup, BackupError, EncryptionKey, RemoteBackup, with_former_secrets};
 use quorumscale_s3::S3Target;
 use quorumscale_state::Time;
 use std::path::{Path, PathBuf};
@@ -100,26 +100,50 @@ impl Source {
         moved
     }
 
+    /// Recovers from a directory, whose older data can be encrypted with a current or former cluster secret.
+    async fn recover_directory(
+        &self,
+        directory: &Path,
+        key: &EncryptionKey,
+        report: &mut dyn FnMut(&str),
+    ) -> Result<Backup, RecoveryError> {
+        let (storage, cluster) = (Storage::Directory(directory.into()), self.cluster.as_deref());
+        let recovered = recover(&storage, key, self.until, cluster, report).await;
+        if !matches!(recovered, Err(RecoveryError::Backup(BackupError::WrongKeyFile(_)))) {
+            return recovered;
+        }
+        let mut secrets = with_former_secrets(directory, key);
+        if let Ok(beside) = EncryptionKey::from_file(&directory.join("../secret")) {
+            secrets.extend(with_former_secrets(directory, &beside));
+        }
+        for secret in secrets.iter().filter(|secret| *secret != key) {
+            match recover(&storage, secret, self.until, cluster, report).await {
+                Err(RecoveryError::Backup(BackupError::WrongKeyFile(_))) => {}
+                other => {
+                    report("This data is from before the key changed, so the cluster secret next to it was used.");
+                    return other;
+                }
+            }
+        }
+        recovered
+    }
+
     pub(super) async fn read(&self, context: &mut Context<'_>, key: &EncryptionKey) -> Result<Backup, Error> {
         if self.may_have_history() {
-            let storage = self.location.as_ref().map_or(Ok(Storage::Directory((&self.name).into())), Storage::bucket);
             let (cluster, report) = (self.cluster.as_deref(), &mut |line: &str| context.eprintln(line));
-            let mut recovered = recover(&storage.map_err(failed)?, key, self.until, cluster, report).await;
-            if let (Err(RecoveryError::Backup(BackupError::WrongKeyFile(_))), None) = (&recovered, &self.location)
-                && let Ok(secret) = EncryptionKey::from_file(&Path::new(&self.name).join("../secret"))
-                && let Ok(backup) =
-                    recover(&Storage::Directory((&self.name).into()), &secret, self.until, cluster, report).await
-            {
-                report("This data is from before the backup key was set, so the cluster secret next to it was used.");
-                return Ok(backup);
-            }
+            let mut recovered = match &self.location {
+                Some(location) => {
+                    recover(&Storage::bucket(location).map_err(failed)?, key, self.until, cluster, report).await
+                }
+                None => self.recover_directory(Path::new(&self.name), key, report).await,
+            };
             for moved in self.moved() {
                 if let Err(
                     RecoveryError::Empty(_) | RecoveryError::TooEarly { .. } | RecoveryError::UnknownCluster(..),
                 ) = recovered
                 {
                     report(&format!("An earlier restore moved the older backups to {}.", moved.display()));
-                    recovered = recover(&Storage::Directory(moved), key, self.until, cluster, report).await;
+                    recovered = self.recover_directory(&moved, key, report).await;
                 }
             }
             match recovered {
@@ -130,7 +154,7 @@ impl Source {
             }
         }
         context.eprintln(&format!("Reading {} ...", self.name));
-        let Some(location) = &self.location else { return Backup::read(Path::new(&self.name), key).map_err(failed) };
+        let Some(location) = &self.location else { return read_file(Path::new(&self.name), key).map_err(failed) };
         let mut printed = Instant::now();
         let progress = |bytes: u64| {
             if printed.elapsed() >= PROGRESS_INTERVAL {
@@ -140,6 +164,17 @@ impl Source {
         };
         RemoteBackup::find(location).await.map_err(failed)?.read(key, progress).await.map_err(failed)
     }
+}
+
+/// Reads a backup with `key`, or with a cluster secret that `key` has replaced.
+fn read_file(path: &Path, key: &EncryptionKey) -> Result<Backup, BackupError> {
+    for secret in with_former_secrets(&path.with_file_name("."), key) {
+        match Backup::read(path, &secret) {
+            Err(BackupError::WrongKeyFile(_)) => {}
+            other => return other,
+        }
+    }
+    Err(BackupError::WrongKeyFile(path.to_owned()))
 }
 
 fn failed(error: impl ToString) -> Error {

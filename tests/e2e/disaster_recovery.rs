@@ -165,6 +165,39 @@ async fn new_server_saves_backups_without_configuration() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn default_backups_are_restored_with_the_secret_after_a_rotation() {
+    let (mut cluster, machines) = (Cluster::start(1).await, Machines::new().await);
+    cluster.create_user(1, "alice");
+    let created = jiff::Timestamp::now();
+    let last = || {
+        let status = cluster.status(1)?;
+        let archived: jiff::Timestamp = status["archive"]["recoverable_time"].as_str()?.parse().ok()?;
+        status["backup"]["last"]["path"].as_str().filter(|_| archived > created).map(str::to_owned)
+    };
+    let file = eventually_some("a backup and the archive are saved", TIMEOUT, last).await;
+    let directory = std::path::Path::new(&file).parent().expect("a directory").display().to_string();
+    let secret = std::fs::read_to_string(cluster.replica_dir(1).join("secret")).expect("the secret");
+    let (old, new) = (machines.file("old", Some(secret.as_str())), machines.file("new", Some(KEY)));
+    cluster.stop(1).await;
+    let stopped = jiff::Timestamp::now();
+
+    cluster.reconfigure(1, "secret_path: secret\n", &format!("secret_path: {new}\n  previous_secret_path: secret\n"));
+    cluster.start_replica(1);
+    cluster.healthy().await;
+    cluster.cli(1, "cluster rotate-secret");
+    cluster.stop(1).await;
+    std::fs::remove_file(cluster.replica_dir(1).join("secret")).expect("the old secret can be deleted");
+
+    machines.ok(1, &format!("backup inspect {file} --key-file {new}"));
+    for (machine, key) in [(1, old), (2, new)] {
+        let url = machines.url(machine);
+        let line = format!("setup --restore {directory} --key-file {key} --until {stopped} --server-url {url}");
+        let _server = machines.set_up(machine, &line, READY).await;
+        assert!(machines.ok(machine, "users list").contains("alice"));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn backups_resume_without_old_key_file() {
     let mut machines = Machines::new().await;
     let key = machines.file("key", Some(KEY));

@@ -14,6 +14,7 @@ mod bucket;
 mod directory;
 pub(crate) mod envelope;
 pub(crate) mod file;
+pub(crate) mod former_secrets;
 pub(crate) mod keeper;
 pub(crate) mod names;
 mod remote;
@@ -30,6 +31,7 @@ mod tests;
 
 pub use envelope::EncryptionKey;
 pub use file::{BackupWriter, inspect};
+pub use former_secrets::with_former_secrets;
 pub use quorumscale_cluster_types::backup::BackupError;
 pub use remote::RemoteBackup;
 pub use report::{BackupFailure, BackupStatus, LastBackup};

@@ -1,5 +1,6 @@
 //! Starts a replica's cluster layer. All validation happens before Raft runs.
 
+use crate::backup::former_secrets;
 use crate::fatal::die;
 use crate::feed::Feed;
 use crate::health::disk_latency::SyncLatency;
@@ -96,7 +97,18 @@ async fn assemble(options: Options, secret: SecretSlot, runtime: OwnRuntime) -> 
     let (store, machine, feed) = opened
         .map_err(|e| StartError::System { what: "opening its store".into(), source: std::io::Error::other(e) })??;
     match (feed.view().server_keys(), &options.noise_key_path) {
-        (Some(sealed), _) => tls.present(Keyring::open(&secrets, sealed)?.1),
+        (Some(sealed), _) => {
+            let (_, slot) = Keyring::open(&secrets, sealed)?;
+            tls.present(slot);
+            // A rotation needs every replica to start like this first.
+            if slot == SecretSlot::Previous
+                && let Err(error) = former_secrets::keep(&options.data_dir.join("backups"), &secrets)
+            {
+                tracing::error!(
+                    "cannot store the previous secret with the backups in data_dir, so keep a copy: {error}"
+                );
+            }
+        }
         (None, Some(path)) => drop(keys::import_noise_key(path)?),
         (None, None) => {}
     }

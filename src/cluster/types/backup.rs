@@ -104,7 +104,7 @@ pub enum BackupError {
     #[error(
         "cannot decrypt {0} with this key file: either the key is wrong or the file's header is damaged; check the \
          key file, or try another copy. A scheduled backup from before cluster.backup.key was set needs the cluster \
-         secret of that time as its key file"
+         secret as its key file, and after a rotation the .secret files of its directory"
     )]
     WrongKeyFile(PathBuf),
     #[error("{0} was saved with a passphrase, not with a key file: use --passphrase-file")]
