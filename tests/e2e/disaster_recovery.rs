@@ -180,6 +180,8 @@ async fn default_backups_are_restored_with_the_secret_after_a_rotation() {
     let (old, new) = (machines.file("old", Some(secret.as_str())), machines.file("new", Some(KEY)));
     cluster.stop(1).await;
     let stopped = jiff::Timestamp::now();
+    // The names of backups have whole seconds.
+    tokio::time::sleep(Duration::from_secs(1)).await;
 
     cluster.reconfigure(1, "secret_path: secret\n", &format!("secret_path: {new}\n  previous_secret_path: secret\n"));
     cluster.start_replica(1);

@@ -56,14 +56,15 @@ impl SshEntry {
         if self.delegates_wildcard && self.check.is_none() {
             let mut named = self.clone();
             named.users.remove("*");
-            rules.extend(named.users.values().any(|local| !local.is_empty()).then(|| named.rule()));
+            rules.extend(named.users.values().any(|local| !local.is_empty()).then(|| named.single_rule()));
             self.check = Some(CheckPeriod::Always);
         }
-        rules.push(self.rule());
+        rules.push(self.single_rule());
         rules
     }
 
-    fn rule(&self) -> Value {
+    /// Returns the entry as one rule, without regard to `delegates_wildcard`.
+    pub fn single_rule(&self) -> Value {
         let principals: Vec<Value> = self.principals.iter().map(|ip| json!({ "nodeIP": ip })).collect();
         let mut action = if self.check.is_some() {
             json!({ "holdAndDelegate": ACTION })

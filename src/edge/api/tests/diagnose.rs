@@ -105,7 +105,7 @@ async fn lost_requests_are_never_a_verdict() {
 async fn offline_destination_is_judged_by_the_ping() {
     let world = world().await;
     world.join("nas", Owner::User(UserId(1))).await;
-    world.set_policy(json!({})).await;
+    world.set_policy(json!({"grants": [{"src": ["*"], "dst": ["*"], "ip": ["*"]}]})).await;
     respond(&world, |query| match query {
         C2nRequest::PathPing(_) => Ok(json!({"DERPRegionID": 7})),
         _ => working(query),

@@ -42,7 +42,7 @@ pub(super) fn entries(rules: &[SshRule], names: &Names, tailnet: &Tailnet) -> Ve
 /// Renders the `SSHPolicy` of the node at index `index`.
 pub(super) fn policy(entries: &[Entry], index: usize) -> String {
     let matching = entries.iter().filter(|entry| entry.destinations.get(index).copied().unwrap_or(false));
-    json!({ "rules": matching.map(|entry| entry.rule.wire()).collect::<Vec<_>>() }).to_string()
+    json!({ "rules": matching.map(|entry| entry.rule.single_rule()).collect::<Vec<_>>() }).to_string()
 }
 
 fn of_rule(rule: &SshRule, names: &Names, tailnet: &Tailnet, entries: &mut Vec<Entry>) {
