@@ -27,8 +27,10 @@ pub struct Oidc {
     pub email_verified_required: bool,
     /// Whether a node key expires together with the login token.
     pub use_expiry_from_token: bool,
-    /// `None` disables PKCE.
+    /// The PKCE method that the settings ask for.
     pub pkce: Option<Pkce>,
+    /// Whether to use S256 if the provider offers it, because the settings turn PKCE neither on nor off.
+    pub detects_pkce: bool,
     pub usernames: Usernames,
     /// The claim that lists a user's groups: its exact name, or a path with dots into nested claims.
     pub groups_claim: String,

@@ -147,7 +147,7 @@ fn provider(reader: &mut Reader, name: &str) -> Option<Oidc> {
     let allowed_groups = reader.list("oidc.allowed_groups");
     let email_verified_required = reader.get(key::OIDC_EMAIL_VERIFIED_REQUIRED);
     let use_expiry_from_token = reader.get(key::OIDC_USE_EXPIRY_FROM_TOKEN);
-    let pkce = pkce(reader);
+    let (pkce, detects_pkce) = pkce(reader);
     let roles = roles(reader);
     let interval = reader.duration("oidc.refresh_interval");
     let expects_refresh_tokens = interval.is_some() || requests_offline_access(&scope, &extra_params);
@@ -197,6 +197,7 @@ fn provider(reader: &mut Reader, name: &str) -> Option<Oidc> {
         email_verified_required,
         use_expiry_from_token,
         pkce,
+        detects_pkce,
     })
 }
 
@@ -295,7 +296,9 @@ fn allowed_domains(reader: &mut Reader) -> Vec<String> {
     domains
 }
 
-fn pkce(reader: &mut Reader) -> Option<Pkce> {
+/// Returns the method if PKCE is enabled, and whether that is left to discovery.
+fn pkce(reader: &mut Reader) -> (Option<Pkce>, bool) {
     let method = if reader.get(key::OIDC_PKCE_METHOD) == "plain" { Pkce::Plain } else { Pkce::S256 };
-    reader.get(key::OIDC_PKCE_ENABLED).then_some(method)
+    let is_enabled = reader.boolean("oidc.pkce.enabled");
+    ((is_enabled == Some(true)).then_some(method), is_enabled.is_none())
 }

@@ -37,6 +37,10 @@ fn reads_all_headscale_oidc_keys() {
     assert_eq!(oidc.pkce, Some(Pkce::Plain));
     let s256 = super::loaded(&self::oidc("  pkce: {enabled: true}\n")).oidc[0].clone();
     assert_eq!(s256.pkce, Some(Pkce::S256));
+    for (text, detects) in [("", true), ("  pkce: {enabled: false}\n", false)] {
+        let provider = super::loaded(&self::oidc(text)).oidc[0].clone();
+        assert_eq!((provider.pkce, provider.detects_pkce), (None, detects));
+    }
 }
 
 #[test]

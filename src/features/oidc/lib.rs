@@ -179,12 +179,7 @@ impl DiscoveredProvider {
     }
 
     fn client(&self) -> ProviderClient<'_> {
-        ProviderClient {
-            id: &self.rules.client_id,
-            secret: &self.secret,
-            pkce: self.rules.pkce,
-            groups_claim: &self.rules.groups_claim,
-        }
+        ProviderClient { id: &self.rules.client_id, secret: &self.secret, groups_claim: &self.rules.groups_claim }
     }
 }
 

@@ -8,7 +8,6 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use futures::FutureExt;
 use http::Uri;
-use quorumscale_config::Pkce;
 use quorumscale_jwt::discovery::{Discovery, FetchError, discover, fetch_keys, url};
 use quorumscale_jwt::{KeyCache, OutagePolicy, TokenError, VerifyError};
 use quorumscale_state::Time;
@@ -65,6 +64,15 @@ pub struct Metadata {
     pub scopes_supported: serde_json::Value,
     #[serde(default)]
     pub authorization_response_iss_parameter_supported: bool,
+    /// Parsed leniently, because logins work without it.
+    #[serde(default)]
+    code_challenge_methods_supported: serde_json::Value,
+}
+
+impl Metadata {
+    pub(super) fn offers_s256(&self) -> bool {
+        self.code_challenge_methods_supported.as_array().is_some_and(|methods| methods.iter().any(|it| it == "S256"))
+    }
 }
 
 /// An error from a request to the provider.
@@ -149,7 +157,6 @@ impl ProviderError {
 pub struct ProviderClient<'a> {
     pub id: &'a str,
     pub secret: &'a Sensitive<String>,
-    pub pkce: Option<Pkce>,
     pub groups_claim: &'a str,
 }
 
@@ -157,7 +164,8 @@ pub struct ProviderClient<'a> {
 pub struct Exchange<'a> {
     pub code: &'a str,
     pub redirect_uri: &'a str,
-    pub verifier: &'a str,
+    /// `None` if the login started without PKCE.
+    pub verifier: Option<&'a str>,
     pub nonce: &'a str,
     pub now: Time,
 }
@@ -258,7 +266,7 @@ impl Provider {
             ("code", exchange.code),
             ("redirect_uri", exchange.redirect_uri),
         ];
-        grant.extend(client.pkce.map(|_| ("code_verifier", exchange.verifier)));
+        grant.extend(exchange.verifier.map(|verifier| ("code_verifier", verifier)));
         let tokens = redeem(&self.http, &metadata, client, &grant).await?;
         if tokens.id_token.is_empty() {
             return Err(ProviderError::Refused(GrantError::MissingIdToken));

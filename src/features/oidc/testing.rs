@@ -71,6 +71,7 @@ struct Inner {
     /// The `scope` of the response to a code.
     granted_scope: Option<&'static str>,
     offers_offline_access: bool,
+    requires_pkce: bool,
 }
 
 impl Inner {
@@ -117,6 +118,7 @@ impl Fake {
             offline_refusal: None,
             granted_scope: None,
             offers_offline_access: false,
+            requires_pkce: false,
         };
         let shared = Arc::new(Shared { issuer: issuer.clone(), inner: Mutex::new(inner) });
         let router = Router::new()
@@ -245,6 +247,11 @@ impl Fake {
         self.inner().offers_offline_access = true;
     }
 
+    /// Adds S256 to the discovery document, and refuses the codes of logins without PKCE.
+    pub fn require_pkce(&self) {
+        self.inner().requires_pkce = true;
+    }
+
     pub fn refuse_offline_codes(&self, error: &'static str) {
         self.inner().offline_refusal = Some(error);
     }
@@ -302,6 +309,7 @@ async fn configuration(State(shared): State<Arc<Shared>>) -> Response {
         "userinfo_endpoint": format!("{issuer}/user"), "id_token_signing_alg_values_supported": ["ES256"],
         "token_endpoint_auth_methods_supported": methods,
         "scopes_supported": inner.offers_offline_access.then_some(["openid", "offline_access"]),
+        "code_challenge_methods_supported": inner.requires_pkce.then_some(["S256"]),
     }))
     .into_response()
 }
@@ -365,7 +373,7 @@ async fn token(State(shared): State<Arc<Shared>>, headers: HeaderMap, RawForm(fo
         inner.codes.get_mut(&form["code"]).unwrap().redirect_uri = "(used)".into();
     }
     let is_pkce_valid = match (&code.challenge, form.get("code_verifier")) {
-        (None, None) => true,
+        (None, None) => !inner.requires_pkce,
         (Some((challenge, method)), Some(verifier)) if method == "S256" => {
             *challenge == BASE64.encode(Sha256::digest(verifier))
         }
@@ -425,6 +433,7 @@ pub fn rules(issuer: &str) -> quorumscale_config::Oidc {
         email_verified_required: true,
         use_expiry_from_token: false,
         pkce: None,
+        detects_pkce: true,
     }
 }
 

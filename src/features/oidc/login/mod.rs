@@ -153,6 +153,15 @@ struct SealedState {
     /// The provider has refused an attempt that asked for offline access, so this one doesn't.
     #[serde(rename = "w", default, skip_serializing_if = "std::ops::Not::not")]
     is_retry: bool,
+    /// The login uses PKCE only because the provider offers it. The replica that finishes it may have other metadata.
+    #[serde(rename = "pkce", default, skip_serializing_if = "std::ops::Not::not")]
+    has_detected_pkce: bool,
+}
+
+impl SealedState {
+    fn pkce(&self, idp: &DiscoveredProvider) -> Option<Pkce> {
+        idp.rules.pkce.or(self.has_detected_pkce.then_some(Pkce::S256))
+    }
 }
 
 impl Oidc {
@@ -173,6 +182,10 @@ impl Oidc {
             deadline: self.now() + self.lifetime(),
             is_test,
             is_retry: false,
+            // A replica of the previous release would finish the login without the verifier.
+            has_detected_pkce: idp.rules.detects_pkce
+                && self.environment.cluster.view().has_current_rules()
+                && idp.provider.metadata()?.offers_s256(),
         };
         self.redirect(idp, sealed_state)
     }
@@ -198,7 +211,7 @@ impl Oidc {
         query.append_pair("scope", &offline.scope.join(" "));
         query.append_pair("state", &state);
         query.append_pair("nonce", &self.states.secret(&attempt, "nonce"));
-        if let Some(method) = idp.rules.pkce {
+        if let Some(method) = sealed_state.pkce(idp) {
             let verifier = self.states.secret(&attempt, "verifier");
             let (challenge, method) = match method {
                 Pkce::S256 => (BASE64.encode(Sha256::digest(verifier.as_bytes())), "S256"),
@@ -329,10 +342,11 @@ impl Oidc {
         code: &str,
         ip: IpAddr,
     ) -> Result<(Claims, Sensitive<String>), LoginError> {
+        let verifier = self.states.secret(attempt, "verifier");
         let exchange = Exchange {
             code,
             redirect_uri: &redirect_uri(&sealed_state.server_url, self.environment.cluster.tailnet()),
-            verifier: &self.states.secret(attempt, "verifier"),
+            verifier: sealed_state.pkce(idp).is_some().then_some(verifier.as_str()),
             nonce: &self.states.secret(attempt, "nonce"),
             now: self.now(),
         };

@@ -25,6 +25,23 @@ async fn supports_pkce_and_client_auth_methods() {
 }
 
 #[tokio::test]
+async fn uses_pkce_where_offered_unless_it_is_turned_off() {
+    for detects_pkce in [true, false] {
+        let fake = Fake::start(0).await;
+        fake.require_pkce();
+        let world = World::with_provider(fake, |rules| config::Oidc { detects_pkce, ..rules }, Limits::default()).await;
+        world.wait_for_discovery().await;
+        let id = world.start_login("laptop", &[]).await;
+        let mut browser = Browser::default();
+        let redirect = browser.get(world.site(1), &format!("/register/{id}")).await;
+        assert_eq!(redirect.location().contains("code_challenge_method=S256"), detects_pkce);
+        let query = world.fake.login(redirect.location(), world.fake.person("carol"));
+        let page = browser.callback(world.site(1), &query).await;
+        assert_eq!(page.status == 200, detects_pkce, "{}", page.text);
+    }
+}
+
+#[tokio::test]
 async fn outage_falls_back_to_manual_approval() {
     let fake = Fake::start(0).await;
     let port = fake.port();
