@@ -147,9 +147,13 @@ fn node_metrics(quorumscale_api::Options { cluster, history, settings, .. }: quo
 }
 
 pub(super) fn id_token_subject(settings: TailnetSettings, cluster: Cluster) -> Live<Subject> {
-    Live::new(move || match settings.get(&cluster.view(), key::ID_TOKENS_SUBJECT).as_str() {
-        "unique_id" => Subject::UniqueId,
-        _ => Subject::Name,
+    Live::new(move || {
+        let view = cluster.view();
+        let is_unique = match settings.find(&view, key::ID_TOKENS_SUBJECT) {
+            Some(subject) => subject == "unique_id",
+            None => view.id_token_key().is_none_or(|it| it.defaults_to_unique_id),
+        };
+        if is_unique { Subject::UniqueId } else { Subject::Name }
     })
 }
 

@@ -28,9 +28,10 @@ async fn only_signed_nodes_get_id_tokens() {
 
     signer.sign_node(&web).await;
     let claims = id_token(&web).unwrap();
+    assert_eq!(claims["sub"], claims["unique_id"]);
+    cluster.cli(1, "settings set id_tokens.subject name");
+    let claims = id_token(&web).unwrap();
     assert!(claims["sub"].as_str().unwrap().starts_with("web."), "{claims}");
-    cluster.cli(1, "settings set id_tokens.subject unique_id");
-    assert_eq!(id_token(&web).unwrap()["sub"], claims["unique_id"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -155,7 +155,8 @@ declare! {
             max_items(10), check(|text| text.contains('@'), "must be written with \"@\""),
             example("oncall@example.com"), label("Send alerts to");
         NODE_CLEANUP_OWNERS: List = names::NODE_CLEANUP_OWNERS, Unset,
-            "The tags and users whose absent nodes are moved to the trash. autogroup:member means all users.",
+            "The tags and users whose absent nodes are moved to the trash. autogroup:member means all users. In a \
+             file, add each user's ID, as in alice#7.",
             max_items(200), example("tag:ci"), label("Delete absent machines of"),
             manual("guides/offline#delete-absent-nodes");
         NODE_CLEANUP_AFTER: Expiry = "node.cleanup.after", Value("90d"),
@@ -215,7 +216,7 @@ declare! {
             "Additional parameters for the provider's login page, such as {prompt: select_account}.",
             example("prompt: select_account"), in_headscale(), label("Login parameters"),
             help("Added to the URL of the provider's login page."), manual("guides/oidc#set-up-a-provider");
-        OIDC_PKCE_ENABLED: Boolean = "oidc.pkce.enabled", Value("false"),
+        OIDC_PKCE_ENABLED: Boolean = "oidc.pkce.enabled", Derived("true if the provider offers S256"),
             "Binds each authorization code to the login that requested it (PKCE).",
             in_headscale(), label("PKCE"), manual("guides/oidc#set-up-a-provider");
         OIDC_PKCE_METHOD: Choice(&["S256", "plain"]) = "oidc.pkce.method", Value("S256"),
@@ -251,9 +252,8 @@ declare! {
             example("1h"), label("Refresh interval"), help("How often users are rechecked. 0 disables the checks."),
             manual("guides/oidc#refresh");
         OIDC_REFRESH_GRACE_PERIOD: Duration = "oidc.refresh_grace_period", Value("24h"),
-            "How long a user has to log in again when their token is refused after an outage, a leader change or a \
-             restore.",
-            label("Refresh grace period"), help("The time to log in again if an outage invalidates a token."),
+            "How long a user has to log in again when their token is refused and the reason is in doubt.",
+            label("Refresh grace period"), help("The time to log in again if a token is refused and the reason is in doubt."),
             manual("guides/oidc#refresh");
         OIDC_PROVIDERS: Providers = "oidc.providers", Unset,
             "Additional identity providers, by name. Each accepts the same keys as the oidc section.",
@@ -371,9 +371,10 @@ declare! {
             help("Loopback and link-local networks that webhooks, log streams and federated identities may reach.");
     }
     "ID tokens" for Admin, manual("guides/ci#id-tokens") {
-        ID_TOKENS_SUBJECT: Choice(&["name", "unique_id"]) = "id_tokens.subject", Value("name"),
+        ID_TOKENS_SUBJECT: Choice(&["name", "unique_id"]) = "id_tokens.subject",
+            Derived("unique_id, or name if the tailnet had a signing key before 0.6.0"),
             "The subject of a node's ID tokens: its DNS name, or an ID that no other node ever gets.",
-            label("Subject"),
+            example("unique_id"), label("Subject"),
             help("Identifies a machine in its ID tokens by its DNS name, or by an ID that no other machine ever gets.");
     }
     "Session recordings" for Admin, manual("guides/session-recording#play-a-recording") {

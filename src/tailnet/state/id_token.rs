@@ -19,6 +19,10 @@ pub struct IdTokenKey {
     /// The URL of the replica that created the key. It is the issuer unless `server_url` is stored in the cluster.
     pub server_url: String,
     pub created: Time,
+    /// Whether tokens identify a node by its unique ID unless `id_tokens.subject` is set. False if an earlier release
+    /// created the tailnet's first key, because services may rely on names.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub defaults_to_unique_id: bool,
 }
 
 impl State {
@@ -31,7 +35,8 @@ impl State {
 /// Stores `key` with the current time as its creation time. If replicas race to create the first key, the first wins.
 pub(crate) fn put(txn: &mut Transaction, key: &IdTokenKey, replace: bool) -> Outcome {
     if replace || txn.id_token_key().is_none() {
-        let key = IdTokenKey { created: txn.now(), ..key.clone() };
+        let defaults_to_unique_id = txn.id_token_key().map_or(txn.has_current_rules(), |old| old.defaults_to_unique_id);
+        let key = IdTokenKey { created: txn.now(), defaults_to_unique_id, ..key.clone() };
         txn.put::<IdTokenKeyTable>((), key);
     }
     Ok(Done::Nothing)

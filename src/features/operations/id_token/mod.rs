@@ -16,7 +16,7 @@
 use quorumscale_cluster::{Cluster, WriteError};
 use quorumscale_jwt::{SigningError, SigningKey};
 use quorumscale_limits::workers::{WorkError, Workers};
-use quorumscale_state::{Command, IdTokenKey, State, Time};
+use quorumscale_state::{Command, IdTokenKey, State};
 use quorumscale_util::boxed;
 use quorumscale_util::live::Live;
 use quorumscale_util::work::at_low_priority;
@@ -126,7 +126,7 @@ pub async fn generate_key(cluster: &Cluster, server_url: String) -> Result<IdTok
         algorithm: key.algorithm().into(),
         sealed,
         server_url,
-        created: Time::default(),
+        ..IdTokenKey::default()
     })
 }
 

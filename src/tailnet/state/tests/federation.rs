@@ -69,3 +69,15 @@ fn first_id_token_key_stays_until_replaced() {
         assert_eq!(world.state.id_token_key().expect("a key").id, expected);
     }
 }
+
+#[test]
+fn only_a_new_issuer_of_id_tokens_defaults_to_unique_ids() {
+    for format in [PREVIOUS_FORMAT, COMMAND_FORMAT] {
+        let mut world = World::with_format(super::settings(), format);
+        for replace in [false, true] {
+            world.ok(Command::PutIdTokenKey { key: IdTokenKey::default(), replace });
+            assert_eq!(world.state.id_token_key().expect("a key").defaults_to_unique_id, format == COMMAND_FORMAT);
+            world.format = COMMAND_FORMAT;
+        }
+    }
+}

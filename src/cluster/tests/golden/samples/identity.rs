@@ -23,7 +23,7 @@ pub(super) fn commands() -> Vec<Command> {
         algorithm: "RS256".into(),
         sealed: "c2VhbGVk".into(),
         server_url: "https://hs.example.com".into(),
-        created: Time::default(),
+        ..IdTokenKey::default()
     };
     vec![
         Command::UpdateOauthClient { id: "00112233aabb".into(), settings: settings() },

@@ -29,8 +29,11 @@ export function controlFor(setting, props, replicas) {
     case "boolean":
       if (["true", "false"].includes(setting.default)) return toggle(props);
       return choice(props, [AUTOMATIC, { value: "true", label: "On" }, { value: "false", label: "Off" }]);
-    case "choice":
-      return choice(props, (setting.choices ?? []).map(labeled));
+    case "choice": {
+      const choices = setting.choices ?? [];
+      const isDerived = setting.default !== "" && !choices.includes(setting.default);
+      return choice(props, [...(isDerived ? [AUTOMATIC] : []), ...choices.map(labeled)]);
+    }
     case "duration":
       return duration(setting, props);
     case "list":
