@@ -83,11 +83,11 @@ struct Update {
     /// New value of the aud claim
     #[arg(long, value_name = "string")]
     audience: Option<String>,
-    /// Rule for another claim, as NAME=PATTERN (repeatable); replaces all current rules
+    /// Rule for another claim, as NAME=PATTERN (repeatable); the rules for other claims are kept
     #[arg(long, value_name = "stringArray")]
     claim: Vec<String>,
-    /// Remove all claim rules
-    #[arg(long, conflicts_with = "claim")]
+    /// Remove all claim rules except those given with --claim
+    #[arg(long)]
     no_claims: bool,
     #[command(flatten)]
     changes: Changes,
@@ -155,8 +155,9 @@ async fn create(context: &mut Context<'_>, args: Create) -> Result<(), Error> {
 async fn update(context: &mut Context<'_>, args: Update) -> Result<(), Error> {
     const ACTION: &str = "updating federated identity";
     let Update { selector: Selector { id }, issuer, subject, audience, claim, no_claims, changes } = args;
-    let claims = Some(parse_claims(&claim)?).filter(|claims| no_claims || !claims.is_empty());
-    if changes.is_empty() && claims.is_none() && [&issuer, &subject, &audience].iter().all(|flag| flag.is_none()) {
+    let claims = parse_claims(&claim)?;
+    let keeps_claims = claims.is_empty() && !no_claims;
+    if changes.is_empty() && keeps_claims && [&issuer, &subject, &audience].iter().all(|flag| flag.is_none()) {
         return Err(Error::message("nothing to update: give a flag such as --subject or --scope"));
     }
     let current: Identity = find(context, ACTION, &id, KEY_TYPE).await?;
@@ -165,7 +166,7 @@ async fn update(context: &mut Context<'_>, args: Update) -> Result<(), Error> {
         issuer: issuer.unwrap_or(current.issuer),
         subject: subject.unwrap_or(current.subject),
         audience: audience.unwrap_or(current.audience),
-        custom_claim_rules: claims.unwrap_or(current.custom_claim_rules),
+        custom_claim_rules: current.custom_claim_rules.into_iter().filter(|_| !no_claims).chain(claims).collect(),
         ..Identity::default()
     };
     let updated: Identity =

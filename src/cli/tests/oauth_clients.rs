@@ -95,4 +95,13 @@ fn update_keeps_omitted_fields() {
     let body = sent(identity.to_string(), "federated-identities update -i fed-0123456789ab --subject repo:web");
     identity["subject"] = "repo:web".into();
     assert_eq!(body, identity);
+    for (flags, rules) in [
+        ("--claim env=prod", serde_json::json!({"env": "prod", "ref": "main"})),
+        ("--claim ref=next", serde_json::json!({"ref": "next"})),
+        ("--no-claims --claim env=prod", serde_json::json!({"env": "prod"})),
+        ("--no-claims", serde_json::json!({})),
+    ] {
+        let body = sent(identity.to_string(), &format!("federated-identities update -i fed-0123456789ab {flags}"));
+        assert_eq!(body["customClaimRules"], rules, "{flags}");
+    }
 }

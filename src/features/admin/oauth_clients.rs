@@ -1,5 +1,7 @@
 //! Creates, updates and deletes OAuth clients and federated identities.
 
+mod public_issuers;
+
 use crate::auth::{CLIENT_PREFIX, Principal};
 use crate::auth_keys::check_description;
 use crate::error::{OperationError, unexpected};
@@ -194,10 +196,8 @@ fn check_defined<'t>(
     }
 }
 
-fn check_trust(
-    outbound: &Outbound,
-    TrustRules { issuer, subject, audience, claims }: &TrustRules,
-) -> Result<(), OperationError> {
+fn check_trust(outbound: &Outbound, trust: &TrustRules) -> Result<(), OperationError> {
+    let TrustRules { issuer, subject, audience, claims } = trust;
     check_issuer(outbound, issuer)?;
     check_text("subject", subject)?;
     if !audience.is_empty() {
@@ -211,7 +211,7 @@ fn check_trust(
         check_text("each name in customClaimRules", name)?;
         check_text(&format!("the rule for the claim {name:?}"), pattern)?;
     }
-    Ok(())
+    public_issuers::check_owner(trust)
 }
 
 fn check_issuer(outbound: &Outbound, issuer: &str) -> Result<(), OperationError> {

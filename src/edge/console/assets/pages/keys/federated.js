@@ -101,7 +101,7 @@ function trustFields(identity) {
       label: "Subject",
       value: identity?.subject,
       required: true,
-      hint: "A pattern for the sub claim, such as repo:acme/web:* or repo:acme@123/web@456:*. With only *, anyone with an account at the issuer is accepted.",
+      hint: "A pattern for the sub claim, such as repo:acme/web:* or repo:acme@123/web@456:*. At a public issuer, the subject or a claim rule must name your organization.",
     },
     {
       name: "audience",
