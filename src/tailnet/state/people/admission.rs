@@ -47,7 +47,7 @@ fn suspension(person: Option<&Person>, record: Option<&directory::DirectoryUser>
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Inherited {
     pub is_barred: bool,
-    /// A directory has deactivated or lost the person. It can admit them again, and so can an admin.
+    /// The person was deleted, or a directory has deactivated them. A directory or an admin can admit them again.
     pub needs_approval: bool,
     pub end: Option<Time>,
 }
@@ -63,7 +63,7 @@ impl Inherited {
         let deleted = directory::deleted::all(state).filter(|(_, it, record)| matches(&it.user, record.as_ref()));
         if let Some((_, it, record)) = deleted.last() {
             found.end = it.person.as_ref().and_then(|person| person.end);
-            found.needs_approval |= record.is_some();
+            found.needs_approval |= record.is_some() || state.has_current_rules();
             found.is_barred |= it.user.suspended && suspension(it.person.as_ref(), record.as_ref()) == Exclusion::Admin
                 || found.end.is_some_and(|end| end <= state.clock());
         }

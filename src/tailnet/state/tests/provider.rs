@@ -89,12 +89,14 @@ fn invalid_provider_name_is_not_used() {
 }
 
 #[test]
-fn deleted_user_returns_with_new_id() {
+fn deleted_user_needs_approval_and_gets_a_new_id() {
     let mut world = World::new();
     let before = world.put_user(profile("1", Some("carol"), None));
     world.ok(Command::DeleteUser { id: before.id });
     let after = world.put_user(profile("1", Some("carol"), None));
     assert!(after.id > before.id && after.name == "carol");
+    let admission = quorumscale_state::people::admission::of(&world.state, after.id);
+    assert_eq!(admission, Err(quorumscale_state::people::admission::Exclusion::AwaitingApproval));
 }
 
 #[test]
