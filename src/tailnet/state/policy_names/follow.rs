@@ -1,5 +1,6 @@
 //! Creates and moves bindings after the commands that change the policy, users, services or addresses.
 
+use super::scan::Names;
 use super::{Binding, Match, Target, bare, bound_user, former_names, in_policy, labels, target, user_key, version_of};
 use crate::apply::{Rank, Transaction};
 use crate::people::admission;
@@ -45,6 +46,43 @@ pub(crate) fn convert(txn: &mut Transaction) {
                 }
             }
             Deleted::Node(_) => {}
+        }
+    }
+    convert_history(txn);
+}
+
+/// Binds the names that only earlier versions of the policy have, so that a rollback gives nothing to a later namesake.
+fn convert_history(txn: &mut Transaction) {
+    let (mut deleted_users, mut services) = (Vec::<User>::new(), Vec::<Service>::new());
+    for (_, item) in trash::items(txn) {
+        match &item.content {
+            Deleted::User(deleted) => deleted_users.push(User::clone(&deleted.user)),
+            Deleted::Service(service, _) => services.push(Service::clone(service)),
+            Deleted::Node(_) => {}
+        }
+    }
+    // Later entries replace earlier ones, so a live holder takes precedence over the most recently deleted one.
+    services.extend(txn.services().map(|service| Service::clone(service)));
+    let mut targets: BTreeMap<String, Target> =
+        services.iter().map(|service| (service.name.to_string(), Target::service(service))).collect();
+    for user in &deleted_users {
+        targets.extend(labels(user).map(|label| (user_key(label), Target::User(user.id))));
+    }
+    let mut holders = BTreeMap::<&str, Vec<&User>>::new();
+    for user in txn.users() {
+        for label in labels(user).collect::<BTreeSet<_>>() {
+            holders.entry(label).or_default().push(user);
+        }
+    }
+    for (label, users) in holders {
+        targets.extend(best_match(label, users.into_iter()).map(|user| (user_key(label), Target::User(user.id))));
+    }
+    for policy in txn.tables.policy_history.clone().values().rev() {
+        let names = Names::of(&policy.text);
+        for key in names.users.into_keys().chain(names.services.iter().map(ServiceName::to_string)) {
+            if let Some(target) = targets.remove(&key).filter(|_| !in_policy(txn).contains(&key)) {
+                store(txn, key, Binding { current: None, earlier: vec![(policy.version, target)] });
+            }
         }
     }
 }

@@ -144,6 +144,12 @@ pub fn bound_user(state: &State, name: &str) -> Option<UserId> {
     target(state, &user_key(name))?.user()
 }
 
+/// Returns true if the policy has rules for a name without its trailing `@`, and no user has matched it yet.
+pub(crate) fn awaits_user(state: &State, name: &str) -> bool {
+    let key = user_key(name);
+    state.has_current_rules() && in_policy(state).users.contains_key(&key) && target(state, &key).is_none()
+}
+
 /// Returns the names that are bound to a user who no longer has them, without their trailing `@`.
 pub fn former_names<'s>(state: &'s State, user: &'s User) -> impl Iterator<Item = &'s str> {
     keys_of(state, Target::User(user.id)).map(bare).filter(|name| Match::of_user(name, user).is_none())

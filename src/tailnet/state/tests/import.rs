@@ -148,6 +148,18 @@ fn ids_are_not_reused_after_import() {
 }
 
 #[test]
+fn import_forgets_the_bindings_of_deleted_users() {
+    let bound = |world: &World| quorumscale_state::policy_names::bound_user(&world.state, "grete");
+    let (mut world, text) = (empty(), r#"{"groups": {"group:a": ["grete@"]}}"#);
+    world.ok(Command::PutPolicy { text: text.into(), author: String::new(), expected_version: None, restores: None });
+    world.ok(create_user("grete"));
+    world.ok(Command::DeleteUser { id: UserId(1) });
+    assert_eq!(bound(&world), Some(UserId(1)));
+    world.ok(import(Import { policy: Some(text.into()), ..content() }));
+    assert_eq!(bound(&world), Some(UserId(7)));
+}
+
+#[test]
 fn only_identical_import_can_repeat() {
     let mut world = empty();
     world.ok(import(content()));

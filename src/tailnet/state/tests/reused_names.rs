@@ -29,6 +29,55 @@ fn upgrade_binds_existing_and_deleted_users() {
 }
 
 #[test]
+fn rollback_to_a_version_from_before_the_upgrade_skips_namesakes() {
+    const OLD: &str = r#"{"groups": {"group:a": ["alice@", "bob@"]}}"#;
+    let mut world = World::with_format(settings(), PREVIOUS_FORMAT);
+    save(&mut world, OLD);
+    save(&mut world, "{}");
+    world.edit(Command::DeleteUser { id: UserId(2) }).unwrap();
+    world.format = COMMAND_FORMAT;
+    world.ok(Command::RenameUser { id: UserId(1), name: "alicia".into() });
+    for name in ["alice", "bob"] {
+        world.ok(create_user(name));
+    }
+    save(&mut world, OLD);
+    assert_eq!(["alice", "bob"].map(|name| bound_user(&world.state, name)), [Some(UserId(1)), Some(UserId(2))]);
+}
+
+#[test]
+fn binding_is_evicted_with_the_last_version_that_has_the_name() {
+    let mut world = World::new();
+    save(&mut world, r#"{"groups": {"group:a": ["bob@"]}}"#);
+    for number in 0..110 {
+        save(&mut world, &format!("{{}} // {number}"));
+        let is_in_history = world.state.policy_of_version(1).is_some();
+        assert_eq!(keys_in(&world.state, "policy_names").len(), usize::from(is_in_history), "{number}");
+    }
+    assert!(world.state.policy_of_version(1).is_none());
+}
+
+#[test]
+fn user_of_a_provider_cannot_rename_themselves_into_a_rule() {
+    let mut world = World::new();
+    save(&mut world, r#"{"groups": {"group:a": ["boss@"]}}"#);
+    for (subject, wanted, given) in
+        [("1", "eve", "eve"), ("1", "boss", "eve"), ("1", "eva", "eva"), ("2", "boss", "boss")]
+    {
+        let login = ProviderUser {
+            provider_id: format!("https://main.test/{subject}"),
+            name: Some(wanted.into()),
+            display_name: String::new(),
+            email: None,
+            profile_pic_url: String::new(),
+            shares_name: true,
+        };
+        let Done::User(user) = world.ok(Command::PutProviderUser(login)) else { panic!("not a user") };
+        assert_eq!(user.name, given);
+        assert_eq!(bound_user(&world.state, "boss"), (subject == "2").then_some(user.id));
+    }
+}
+
+#[test]
 fn address_passes_only_to_a_stronger_claim() {
     const BOSS: &str = "boss@example.com";
     let mut world = World::new();

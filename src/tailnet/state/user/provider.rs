@@ -6,7 +6,7 @@ use crate::credential::console;
 use crate::table::{RefreshTokens, Users};
 use crate::{
     AuthKeyId, Command, Done, Outcome, ProviderReport, RefreshToken, Refused, State, User, UserAccess, UserConflict,
-    UserId, people, table, user,
+    UserId, people, policy_names, table, user,
 };
 use serde::{Deserialize, Serialize};
 
@@ -136,7 +136,13 @@ fn choose_name(txn: &Transaction, id: UserId, new: &ProviderUser, existing: Opti
     if let Some(user) = existing.filter(is_kept).filter(|_| people::person(txn, id).keeps_name) {
         return user.name.clone();
     }
-    if let Some(name) = new.name.clone().filter(is_allowed) {
+    // People who choose their own names must not rename themselves into the rules for someone who has yet to arrive.
+    let is_assigned = txn.caller.providers.iter().any(|provider| {
+        provider.trusts_usernames == Some(true) && people::provider_id::is_from(&new.provider_id, &provider.issuer)
+    });
+    let takes_rules =
+        |name: &str| existing.is_some() && !is_assigned && !name.contains('@') && policy_names::awaits_user(txn, name);
+    if let Some(name) = new.name.clone().filter(|name| is_allowed(name) && !takes_rules(name)) {
         return name;
     }
     // An existing user keeps their current name.
