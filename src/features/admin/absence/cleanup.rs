@@ -59,7 +59,7 @@ pub fn preview(options: &Options, view: &View, query: &CleanupQuery) -> Result<C
     };
     let (owners, selection) = if query.owners.is_empty() {
         let owners = options.setting(key::NODE_CLEANUP_OWNERS);
-        (owners.clone(), Selection::of_owners(view, &owners))
+        (owners.clone(), Selection::of_configured_owners(view, &owners))
     } else {
         let owners: Vec<_> = query.owners.split(',').map(|name| name.trim().into()).collect();
         (owners.clone(), Selection::of_owners(view, &owners).checked(options, view)?)
@@ -85,7 +85,8 @@ pub async fn round(options: &Options, cluster_id: &str, observed: Duration) -> R
         return Ok(());
     }
     let submit = |edit| options.cluster.submit(Origin::new("the cluster", "timer").into(), Command::Absence(edit));
-    let nodes: Vec<_> = candidates(&view, &Selection::of_owners(&view, &owners)).map(|node| node.id).collect();
+    let nodes: Vec<_> =
+        candidates(&view, &Selection::of_configured_owners(&view, &owners)).map(|node| node.id).collect();
     let absent = nodes.iter().copied().filter(|id| absence::observed(&view, *id).is_none()).take(BATCH).collect();
     submit(AbsenceEdit::Observe { cluster: cluster_id.into(), seconds: observed.as_secs(), absent }).await?;
     let latest = options.cluster.view();

@@ -85,7 +85,7 @@ fn problem(options: &Options) -> Option<String> {
     } else if !owners.is_empty() && !trash::has_room(&view) {
         "absent nodes are not deleted while the trash is off or nearly full: empty it, or change the trash settings"
     } else {
-        return Selection::of_nodes(&view, &nodes).problem.or(Selection::of_owners(&view, &owners).problem);
+        return Selection::of_nodes(&view, &nodes).problem.or(Selection::of_configured_owners(&view, &owners).problem);
     };
     Some(problem.into())
 }

@@ -40,6 +40,21 @@ impl Selection {
         all
     }
 
+    /// Selects the owners in the active setting. A configuration file can name a user without an ID, and such an entry
+    /// is skipped, because it would have a namesake's nodes deleted.
+    pub fn of_configured_owners(view: &View, names: &[String]) -> Self {
+        let is_stable = |name: &String| name == ALL_USERS || name.parse::<Tag>().is_ok() || id_of(name).is_some();
+        let (stable, skipped): (Vec<_>, Vec<_>) = names.iter().cloned().partition(is_stable);
+        let mut all = Self::of_owners(view, &stable);
+        if let Some(name) = skipped.first() {
+            all.problem = Some(format!(
+                "{OWNERS}: {name:?} is ignored because another user could get that name: add the ID from \"users list\", \
+                 as in alice#7, or use \"settings set\""
+            ));
+        }
+        all
+    }
+
     pub fn of_owners(view: &View, names: &[String]) -> Self {
         let mut all = Self::default();
         for name in names {
@@ -117,4 +132,17 @@ pub(crate) async fn resolve_names(options: &Options, changes: &Changes) -> Resul
         changes.replace_list(key, selection.checked(options, &view)?.entries(&view));
     }
     Ok(changes)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn configured_owner_needs_an_id() {
+        let names = ["tag:ci", "alice", ALL_USERS].map(String::from);
+        let selection = Selection::of_configured_owners(&View::default(), &names);
+        assert!(selection.has_all_users && selection.tags.len() == 1);
+        assert!(selection.problem.is_some_and(|problem| problem.contains("\"alice\" is ignored")));
+    }
 }
