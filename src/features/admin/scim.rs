@@ -21,7 +21,8 @@ pub struct NewConnection {
     /// The suffix of the groups in policies, as in `group:ops@example.com`.
     domain: String,
     /// The OpenID provider that these users log in with. The default is the current value, or else `oidc.issuer`.
-    /// Without it, a directory that may be a partner's can only provision addresses in its own domain.
+    /// Without it, a directory that may be a partner's can only provision addresses in its own domain. It is
+    /// required if neither the provider's settings nor its users have an address.
     issuer: Option<String>,
     /// How logins are matched with provisioned users: `email` (the default, which also compares `externalId` with the
     /// subject) or only by `external-id`.
@@ -48,7 +49,7 @@ pub async fn connect(
     let is_confined = new.issuer.is_none()
         && current
             .filter(|it| !it.issuer.is_empty())
-            .map_or_else(|| new.is_confined(options, &view, &issuer), |it| it.is_confined);
+            .map_or_else(|| new.is_confined(options, &view, &issuer), |it| Ok(it.is_confined))?;
     let new = Directory {
         token: Some(SecretHash::of(&token(&write))),
         issuer,
@@ -99,8 +100,8 @@ pub async fn provision(
 
 impl NewConnection {
     /// Returns true if the directory may be a partner's: the issuer is only a default, and it already has a directory or
-    /// most of its users are in other domains.
-    fn is_confined(&self, options: &Options, view: &State, issuer: &str) -> bool {
+    /// most of its users are in other domains. Fails if nothing shows whose directory it is.
+    fn is_confined(&self, options: &Options, view: &State, issuer: &str) -> Result<bool, OperationError> {
         let config = options.settings.config(view);
         let provider = config.oidc.iter().find(|it| it.issuer == issuer);
         let is_own = |domain: &str| domain.eq_ignore_ascii_case(&self.domain);
@@ -117,7 +118,14 @@ impl NewConnection {
         let is_allowed = provider.is_some_and(|it| it.allowed_domains.iter().any(|domain| is_own(domain)));
         let is_foreign = !is_allowed && !other.is_empty() && own.len() <= other.len();
         let is_second = directory::all(view).any(|(_, other)| other.issuer == issuer && !other.is_confined);
-        !issuer.is_empty() && (is_foreign || is_second)
+        if !issuer.is_empty() && own.is_empty() && other.is_empty() && !is_second {
+            return Err(OperationError::conflict(format!(
+                "cannot tell which provider the users of {} log in with: name its issuer, such as --issuer {issuer} \
+                 for your own directory",
+                self.domain
+            )));
+        }
+        Ok(!issuer.is_empty() && (is_foreign || is_second))
     }
 
     fn domain(&self) -> Result<String, OperationError> {

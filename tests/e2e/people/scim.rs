@@ -126,8 +126,9 @@ async fn groups_and_deactivation_control_traffic() {
 #[tokio::test(flavor = "multi_thread")]
 async fn logins_are_linked_by_address_in_either_order() {
     let (cluster, provider) = with_provider().await;
-    let (client, log_in) =
-        (Client::connect(&cluster, "example.com"), || single_sign_on(&cluster, &provider, "login", "alice"));
+    cluster.refuses(1, "scim connect example.com", "cannot tell which provider");
+    let own = format!("example.com --issuer {}", provider.issuer);
+    let (client, log_in) = (Client::connect(&cluster, &own), || single_sign_on(&cluster, &provider, "login", "alice"));
     for logs_in_first in [true, false] {
         if logs_in_first {
             log_in().await;

@@ -45,6 +45,14 @@ pub(super) fn link_login(txn: &mut Transaction, id: &str, proven: &[String]) -> 
     }
 }
 
+/// Returns true if a change to a record gives it a local user's address. Some directories let people edit their own.
+pub(super) fn gains_address(state: &State, old: &DirectoryUser, new: &DirectoryUser) -> bool {
+    let mut gained = addresses_in(state, new);
+    gained.retain(|it| ![&old.name, &old.content.profile.email].iter().any(|own| own.eq_ignore_ascii_case(it)));
+    // Some clients create a user first, and send the address later.
+    !old.content.profile.email.is_empty() && holder(state, &gained).is_some()
+}
+
 /// Returns the user who gets a record. `found` is the one that its IDs lead to.
 pub(super) fn link_record(
     txn: &mut Transaction,
@@ -62,7 +70,7 @@ pub(super) fn link_record(
     // Neither a mistyped change of address nor a login's unverified one must merge two people.
     let is_same = match (directory::user(txn, id), user.provider_id.is_empty()) {
         (None, is_unlinked) => is_unlinked || identity::has_subject(txn, record, &user),
-        (Some(_), is_unlinked) => is_unlinked && !identity::is_in_use(txn, &user),
+        (Some(_), is_unlinked) => is_unlinked && !identity::is_in_use(txn, &user) && !record.content.was_readdressed,
     };
     if is_same { join(txn, &local, id).map(Some) } else { Ok(found) }
 }

@@ -73,7 +73,7 @@ pub struct Provisioned {
     /// The `externalId` is from an earlier provider, so it could be someone else's subject now.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_stale_id: bool,
-    /// The address has changed while the user was in use without a login.
+    /// The user had no login when the address changed, and either was in use or got a local user's address.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub was_readdressed: bool,
 }

@@ -33,7 +33,9 @@ pub(super) fn put(
     {
         let has_changed =
             !old.content.profile.email.is_empty() && !old.content.profile.email.eq_ignore_ascii_case(&profile.email);
-        record.content.was_readdressed = old.content.was_readdressed || has_changed && identity::is_in_use(txn, user);
+        record.content.was_readdressed = old.content.was_readdressed
+            || has_changed && identity::is_in_use(txn, user)
+            || local_user::gains_address(txn, old, &record);
     }
     let known = recognize(txn, known, &record)?;
     let known = local_user::link_record(txn, known, &record)?;
