@@ -50,6 +50,8 @@ async fn any_role_approves_own_tags_and_ssh_checks() {
     let approve = format!("/account/logins/{}/approve", auth_id(&up).await);
     assert!(bob.call("POST", &approve, json!({})).await.body.contains("not permitted"));
     cluster.cli(1, &format!("access approve {}", bob.request_access(&cluster, "1h").await));
+    assert!(bob.call("POST", &approve, json!({})).await.body.contains("not permitted"), "the tag would outlast it");
+    cluster.set_policy(1, &POLICY.replace(r#""group:oncall": []"#, r#""group:oncall": ["bob@"]"#));
     bob.ok("POST", &approve, json!({})).await;
     tagged.prints(&["status", "--json", "--peers=false"], "tag:db").await;
 

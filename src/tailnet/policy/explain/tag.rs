@@ -1,7 +1,7 @@
 //! Explains whether a user may assign a tag, and through which entry of `tagOwners`.
 
 use super::super::TagGranter;
-use super::super::alias::Alias;
+use super::super::alias::{Alias, is_requested};
 use super::super::budget::OverBudget;
 use super::super::membership::Membership;
 use super::rule_location::{Place, RuleLocations};
@@ -91,7 +91,17 @@ impl<'e> Ownership<'e> {
         let membership =
             Membership::new(all.values().flatten().filter_map(alias), &explainer.policy.names, &explainer.users);
         let bits = membership.of_owner(&Owner::User(user));
-        let includes = move |owner: &TagGranter| alias(owner).is_some_and(|alias| membership.includes(&alias)(&bits));
+        let state = explainer.state;
+        let is_listed = |group: &String| {
+            let mut members = explainer.policy.names.groups.get(group).into_iter().flatten();
+            members.any(|token| token.resolve(state).is_some_and(|named| named.id == user))
+        };
+        let groups = state.user(user).into_iter().flat_map(|user| &user.access.groups);
+        let temporary: BTreeSet<_> = groups.filter(|group| is_requested(group) && !is_listed(group)).cloned().collect();
+        let includes = move |owner: &TagGranter| match owner {
+            TagGranter::Group(group) if temporary.contains(group) => false,
+            _ => alias(owner).is_some_and(|alias| membership.includes(&alias)(&bits)),
+        };
         let direct = all.iter().filter(|(_, owners)| owners.iter().any(&includes)).map(|(tag, _)| tag).collect();
         Self { explainer, includes: Box::new(includes), direct }
     }
