@@ -6,6 +6,7 @@ import { banner, readOnlyReason, remember, updateBanner } from "./core/replicas.
 import { currentTailnet, hostedTailnet, isVisiting, pinTailnet } from "./core/tailnet.js";
 import { pathSegments } from "./core/url.js";
 import { unknownStatus } from "./pages/cluster/unknown.js";
+import { isIdle, trackInput } from "./shell/idle.js";
 import { findRoute, preload } from "./shell/routes.js";
 import { markCurrent, relatedPages, renderSidebar, showPending, sidebar } from "./shell/sidebar.js";
 import { rememberPage, resume, signIn } from "./shell/signin.js";
@@ -95,6 +96,7 @@ async function acceptInvitation() {
 
 onCheck((now, before) => {
   if (!isSignedIn) return;
+  if (now.state === "connected" && now.session && isIdle(now.session.id)) return void signOutIdle();
   updateBanner(now);
   setReadOnly(readOnlyReason(now));
   document.body.classList.toggle("stale", now.state !== "connected");
@@ -103,6 +105,15 @@ onCheck((now, before) => {
   else if (now.session && isWaiting) void open();
   else if (!now.session && (!banner.isConnected || (isWaiting && now.state !== before.state))) showOutage();
 });
+
+async function signOutIdle() {
+  // The next check tries again if this fails.
+  const hasEnded = await request("DELETE", "/console/session").then(
+    () => true,
+    () => false,
+  );
+  if (hasEnded) await signedOut("You were signed out after an hour without activity.");
+}
 
 /**
  * Renders the console for a new session or role, so that it offers only the permitted actions.
@@ -316,4 +327,5 @@ setInterval(() => {
 
 preload(pathSegments()[0]);
 monitor(() => isSignedIn);
+trackInput(() => session?.id);
 void start();
