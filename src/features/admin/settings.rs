@@ -26,8 +26,30 @@ pub async fn change(
     if changes.settings().any(|setting| setting.key == BASE_DOMAIN) {
         check_domain_change(options, principal, &*options.cluster.linearizable().await?, changes)?;
     }
+    if changes.settings().any(|setting| setting.key.starts_with("oidc")) {
+        refuse_own_lockout(options, principal, &*options.cluster.linearizable().await?, changes)?;
+    }
     let complete = |view: &View| nameservers::replacing_added(&options.settings, view, changes);
     Ok(options.settings.update(&ctx, &complete).await)
+}
+
+/// Refuses a change that ends the caller's own access, so that someone always remains who can undo it.
+fn refuse_own_lockout(
+    options: &Options,
+    principal: &Principal,
+    view: &View,
+    changes: &Changes,
+) -> Result<(), OperationError> {
+    // An invalid change gets its own error when it is applied.
+    let users = options.settings.consequences(view, changes).map(|it| it.losing_access).unwrap_or_default();
+    match users.iter().find(|user| Some(user.id) == principal.user(view)) {
+        Some(user) => Err(OperationError::conflict(format!(
+            "this change would end your own access as {}, including your password: ask an admin who keeps their \
+             access, or use the admin socket",
+            user.name
+        ))),
+        None => Ok(()),
+    }
 }
 
 /// Returns the consequences of a change that an admin should confirm first.

@@ -151,3 +151,20 @@ async fn removing_a_tag_suspends_its_keys() {
     world.ok("PUT", "/policy", with_tag).await;
     world.log_in(1, &key).await.unwrap();
 }
+
+#[tokio::test]
+async fn admin_cannot_remove_the_provider_that_they_depend_on() {
+    const ISSUER: &str = "http://127.0.0.1:1";
+    let world = World::new();
+    let values = json!({"oidc.issuer": ISSUER, "oidc.client_id": "id", "oidc.client_secret": "secret"});
+    world.ok("PATCH", "/settings", json!({"values": values})).await;
+    let (email, display_name, profile_pic_url, shares_name) = Default::default();
+    let (provider_id, name) = (format!("{ISSUER}/dana"), Some("dana".into()));
+    let user = ProviderUser { provider_id, name, email, display_name, profile_pic_url, shares_name };
+    world.cluster.write(Command::PutProviderUser(user)).await.unwrap();
+    let key = world.api_key(json!({"owner": "dana"})).await;
+    let removal = json!({"values": {"oidc.issuer": null, "oidc.client_id": null, "oidc.client_secret": null}});
+    let response = key.call(&world.network(), "PATCH", "/settings", removal.clone()).await;
+    assert!(response.status == 409 && response.text.contains("your own access"), "{}", response.text);
+    world.ok("PATCH", "/settings", removal).await;
+}
