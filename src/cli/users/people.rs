@@ -8,6 +8,7 @@ use super::lookup::id_of;
 use crate::cli::context::Context;
 use crate::cli::error::Error;
 use crate::cli::identifier::{self, Identifier};
+use crate::cli::impact;
 use crate::cli::output::Format;
 use crate::cli::relative_time;
 use crate::cli::table::{Table, sanitize};
@@ -45,7 +46,7 @@ pub(super) enum Command {
         #[arg(value_name = "NAME")]
         name: String,
     },
-    /// Delete a user's sign-in methods and sessions, revoke their keys, and print a new invitation
+    /// Delete a user's sign-in methods and sessions, revoke their keys, expire their nodes, and print a new invitation
     Reset {
         #[arg(value_name = "NAME")]
         name: String,
@@ -97,12 +98,20 @@ pub(super) async fn run(context: &mut Context<'_>, command: Command) -> Result<(
         Command::Emails => emails(context).await,
         Command::Uninvite { name } => uninvite(context, &name).await,
         Command::Reset { name } => {
-            if super::lookup::find_named(&context.client()?, &name).await?.is_empty() {
+            let users = super::lookup::find_named(&context.client()?, &name).await?;
+            if users.is_empty() {
                 // This fails with the usual advice about an unknown name.
                 super::lookup::preferred_id(context, &name, false).await?;
             }
+            // A name that two users share refers to the local one.
+            if let Some(user) = users.iter().min_by_key(|user| !user.provider_id.is_empty())
+                && context.can_ask()
+            {
+                let preview = impact::fetch(context, &[&format!("reset:{}", user.id)]).await.unwrap_or_default();
+                impact::list(&preview).iter().for_each(|line| context.eprintln(line));
+            }
             context.require_confirmation(&format!(
-                "Delete the passkeys, password and sessions of {name:?}, and revoke their keys?"
+                "Delete the passkeys, password and sessions of {name:?}, revoke their keys, and expire their nodes?"
             ))?;
             invite(context, json!({"name": name, "reset": true})).await
         }

@@ -37,7 +37,7 @@ pub(crate) fn operations() -> Vec<Operation> {
 #[derive(Deserialize, JsonSchema)]
 struct PreviewImpact {
     /// Any of `node:ID`, `user:ID` (with their nodes), `svc:NAME`, `domain`, `access:ID` (disabling that user),
-    /// `api-key:ID`, `oauth-client:ID`, `federated-identity:ID` and `session:ID`.
+    /// `reset:ID` (resetting their account), `api-key:ID`, `oauth-client:ID`, `federated-identity:ID` and `session:ID`.
     targets: Vec<String>,
 }
 

@@ -8,9 +8,9 @@ use quorumscale_config::duration::display_prometheus;
 use quorumscale_dns::ExtraRecord;
 use quorumscale_policy::{PolicyView, mentions};
 use quorumscale_state::people::assets::{Asset, AssetId};
-use quorumscale_state::people::{chain, local_user, offboarding, suspension};
+use quorumscale_state::people::{chain, local_user, offboarding, operators, suspension};
 use quorumscale_state::{
-    DnsName, DnsRecord, HostHealth, Node, NodeId, Owner, RecordData, Service, State, User, funnel_domains,
+    DnsName, DnsRecord, HostHealth, Node, NodeId, Owner, PreAuthKey, RecordData, Service, State, User, funnel_domains,
     policy_names, trash,
 };
 use schemars::JsonSchema;
@@ -40,7 +40,7 @@ pub struct Dns<'a> {
     pub extra_records: &'a [ExtraRecord],
 }
 
-/// `targets` are `node:ID`, `user:ID`, `access:ID`, `svc:NAME`, `domain` or a credential.
+/// `targets` are `node:ID`, `user:ID`, `access:ID`, `reset:ID`, `svc:NAME`, `domain` or a credential.
 pub fn of(view: &State, policy: &PolicyView, dns: &Dns, targets: &[String]) -> Result<Impact, OperationError> {
     let mut change = Change::default();
     for target in targets.iter().collect::<BTreeSet<_>>() {
@@ -62,6 +62,8 @@ struct Change<'v> {
     renames_domain: bool,
     /// The users who would be disabled.
     disabled: Vec<&'v User>,
+    /// The users whose accounts would be reset.
+    reset: Vec<&'v User>,
     revoked: Vec<AssetId>,
 }
 
@@ -75,6 +77,7 @@ impl<'v> Change<'v> {
                 self.users.push(user);
             }
             Some(("access", id)) => self.disabled.push(view.user(read_id(id).ok()?)?),
+            Some(("reset", id)) => self.reset.push(view.user(read_id(id).ok()?)?),
             Some(("api-key" | "oauth-client" | "federated-identity", _)) => {
                 self.revoked.push(AssetId::credential(target)?)
             }
@@ -138,14 +141,35 @@ impl<'v> Change<'v> {
             .iter()
             .chain(&self.disabled)
             .chain(&duplicates)
+            .chain(&self.reset)
             .flat_map(|user| suspension::depending_on(view, user));
-        // Deleting a user revokes their API keys.
-        let known = known.filter(|asset| self.users.is_empty() || !matches!(asset.id, AssetId::ApiKey(_)));
+        // Deleting or resetting a user revokes their API keys.
+        let keeps_keys = self.users.is_empty() && self.reset.is_empty();
+        let known = known.filter(|asset| keeps_keys || !matches!(asset.id, AssetId::ApiKey(_)));
+        let expired = self.reset.iter().flat_map(|user| view.nodes_of_user(user.id));
+        let expired = expired.filter(|node| view.has_current_rules() && node.wireguard.is_none());
+        let leavers = self.users.iter().chain(&self.disabled).chain(&self.reset);
+        let hosted = leavers.flat_map(|user| operators::tailnets_of(view, user.id));
+        let is_usable = |key: &&PreAuthKey| {
+            let is_deleted = self.users.iter().any(|user| key.owner == Owner::User(user.id));
+            key.reusable && !is_deleted && key.expiration.is_none_or(|end| view.clock() < end)
+        };
+        let reusable = self.nodes.values().filter_map(|node| Some(&**view.pre_auth_key(node.auth_key?)?));
+        let reusable: BTreeSet<_> = reusable.filter(is_usable).map(|key| key.id).collect();
         let nodes = self.disabled.iter().chain(&duplicates).flat_map(|user| view.nodes_of_user(user.id));
         let created =
             self.revoked.iter().filter(|_| view.has_current_rules()).flat_map(|id| chain::descendants(view, id));
         let mut sentences = vec![
             listing("These nodes lose access", nodes.map(|node| &node.given_name)),
+            listing("These nodes must log in again", expired.map(|node| &node.given_name)),
+            listing(
+                "Suspends the credentials that they created in these tailnets until an admin adopts them",
+                hosted.filter_map(|state| Some(state.tailnet()?.name.clone())),
+            ),
+            listing(
+                "A stolen node can join again until you expire the reusable auth key that it used",
+                reusable.into_iter().map(AssetId::AuthKey),
+            ),
             listing("Also disables these users, who have the same address", duplicates.iter().map(|user| &user.name)),
         ];
         // Each of these may be a program that stops, so none is left out.

@@ -40,12 +40,19 @@ fn second_user(view: &State) -> Option<String> {
 
 fn problem(view: &State) -> Option<String> {
     let tokens = directory::all(view).filter(|(_, directory)| directory.token.is_some());
-    if let Some(id) =
-        tokens.map(|(domain, _)| AssetId::ScimToken(domain.into())).find(|id| suspension::is_suspended(view, id))
-    {
-        return Some(format!(
-            "a SCIM token is suspended, so people who leave are not deactivated: run \"quorumscale users adopt {id}\""
-        ));
+    let token_effect = "a SCIM token is suspended, so people who leave are not deactivated";
+    let destinations = [
+        (AssetId::BackupBucket, "the backup bucket is suspended, so backups are saved only on the replicas"),
+        (AssetId::LogStream, "the log stream is suspended, so audit log entries are not sent"),
+    ];
+    let suspended: Vec<_> = tokens
+        .map(|(domain, _)| (AssetId::ScimToken(domain.into()), token_effect))
+        .chain(destinations)
+        .filter(|(id, _)| suspension::is_suspended(view, id))
+        .map(|(id, effect)| format!("{effect}: run \"quorumscale users adopt {id}\""))
+        .collect();
+    if !suspended.is_empty() {
+        return Some(suspended.join("; "));
     }
     let end = suspension::handover_end(view)?;
     suspension::orphans(view)

@@ -7,6 +7,7 @@ use crate::collector::{self, Collector, CollectorError};
 use bytes::Bytes;
 use quorumscale_cluster::{Cluster, WriteError};
 use quorumscale_s3::S3Error;
+use quorumscale_state::people::{assets::AssetId, suspension};
 use quorumscale_state::{Command, LogBucket, LogDestination, LogStream, LogStreamConfig, LogStreamEdit, State, Time};
 use quorumscale_util::backoff::Backoff;
 use quorumscale_util::http_client::RequestLimits;
@@ -127,7 +128,7 @@ impl Sender {
 
     /// Returns the stream if a batch should be sent now.
     fn due<'v>(&self, view: &'v State) -> Option<&'v LogStream> {
-        let stream = view.log_stream()?;
+        let stream = view.log_stream().filter(|_| !suspension::is_suspended(view, &AssetId::LogStream))?;
         let is_waiting = self.retry.is_some_and(|(version, at)| version == stream.version && Instant::now() < at);
         (!is_waiting && has_batch(view, stream, self.cluster.now())).then_some(stream)
     }

@@ -251,7 +251,7 @@ impl Policy {
                     TagGranter::Member => true,
                     TagGranter::Role(role) => alias::autogroups_of(access.role).contains(&role.as_str()),
                     TagGranter::Group(group) => match self.names.groups.get(group) {
-                        Some(_) if alias::is_requested(group) && access.groups.contains(group) => true,
+                        // A temporary member doesn't count, because the node would keep the tag afterward.
                         Some(members) => seen_groups.insert(group) && members.iter().any(is_user),
                         None => access.groups.contains(group),
                     },

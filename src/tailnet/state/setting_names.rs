@@ -1,5 +1,7 @@
 //! The settings that the state machine reads. The catalog, which depends on this crate, takes their names from here.
 
+/// The settings that decide who receives the backups.
+pub const BACKUP_BUCKET: [&str; 2] = ["cluster.backup.s3.url", "cluster.backup.s3.endpoint"];
 pub const DEVICES_APPROVAL: &str = "devices.approval";
 pub const DNS_BASE_DOMAIN: &str = "dns.base_domain";
 pub const DNS_EXTRA_RECORDS: &str = "dns.extra_records";
@@ -12,3 +14,4 @@ pub const TRASH_MAX_SIZE_MIB: &str = "trash.max_size_mib";
 pub const TRASH_RETENTION: &str = "trash.retention";
 pub const USERS_APPROVAL: &str = "users.approval";
 pub const USERS_REAUTHENTICATE_AFTER: &str = "users.reauthenticate_after";
+pub const USERS_REQUIRE_SECOND_FACTOR: &str = "users.require_second_factor";

@@ -117,16 +117,19 @@ async fn password_and_app_work_at_an_ip_address() {
     let (_database, laptop, admin) =
         (database(&cluster, first).await, Tailscaled::start().await, signed_in(&cluster, first, "admin").await);
     capture(&admin, "first-account").await;
+    cluster.cli(first, "settings set access_requests.groups group:oncall users.require_second_factor true");
     admin.press("Create my account").await;
     admin.fill("#field-name", "alice").await;
     admin.press("Continue").await;
     admin.press("Set a password").await;
+    let secret = copyable(&admin).await;
     admin.fill("#field-password", PASSWORD).await;
     admin.fill("#field-repeated", PASSWORD).await;
+    admin.fill("#field-code", &code(&secret, 0)).await;
     admin.press("Save").await;
+    admin.press("Done").await;
     admin.shows("Overview", TIMEOUT).await;
 
-    cluster.cli(1, "settings set access_requests.groups group:oncall users.require_second_factor true");
     let bob = invite(&admin).await;
     bob.press("Set a password").await;
     let secret = copyable(&bob).await;

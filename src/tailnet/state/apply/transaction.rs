@@ -16,7 +16,7 @@ use crate::{
 };
 use serde::Serialize;
 use std::any::Any;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Deref;
 use std::sync::Arc;
 
@@ -32,6 +32,8 @@ pub(crate) struct Transaction<'a> {
     /// The caller that proposed the command.
     pub caller: Caller,
     pub rank: Rank,
+    /// The people behind the caller, if it is a cluster operator in a hosted tailnet.
+    pub operators: BTreeSet<UserId>,
     /// The users that this command has merged into others.
     pub merged: Vec<UserId>,
     /// The user about whose assets an admin has decided in this command.
@@ -120,6 +122,7 @@ impl<'a> Transaction<'a> {
             touched,
             caller: Caller::default(),
             rank: Rank::Other,
+            operators: BTreeSet::new(),
             merged: Vec::new(),
             offboarded: None,
             share_events: Vec::new(),

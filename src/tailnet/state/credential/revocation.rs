@@ -28,7 +28,7 @@ impl State {
                 .issuances
                 .changed_keys(&old.issuances)
                 .iter()
-                .any(|row| new.issuances.get(row).is_some_and(|it| it.is_exposed))
+                .any(|row| new.issuances.get(row).is_some_and(|it| it.is_blocked()))
             || revokes!(handover, |_| false)
             || revokes!(oauth_clients, |_| true)
             || revokes!(federated_identities, |_| true)

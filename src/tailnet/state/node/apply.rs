@@ -75,7 +75,7 @@ pub(crate) fn enable_expiry(txn: &mut Transaction, id: NodeId) -> Outcome {
     set_expiry(txn, id, Expiry::At(expiry))
 }
 
-fn set_expiry(txn: &mut Transaction, id: NodeId, expiry: Expiry) -> Outcome {
+pub(crate) fn set_expiry(txn: &mut Transaction, id: NodeId, expiry: Expiry) -> Outcome {
     let now = txn.now();
     let expiry = match expiry {
         Expiry::Never => None,

@@ -6,7 +6,8 @@ use crate::apply::{Edited, Transaction};
 use crate::credential::console;
 use crate::table::Accounts;
 use crate::{
-    ConsoleSession, ConsoleSessionKind, Limit, Refused, SecretHash, State, Time, User, UserConflict, UserId, user,
+    ConsoleSession, ConsoleSessionKind, Credential, Limit, Refused, SecretHash, State, Time, User, UserConflict,
+    UserId, user,
 };
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
@@ -167,6 +168,15 @@ impl AccountEdit {
 
 fn end_other_sessions(txn: &mut Transaction, user: UserId, session: &str) {
     console::keep_newest(txn, 0, |other| other.kind == ConsoleSessionKind::Member(user) && other.id != session);
+    console::end_invalid(txn);
+}
+
+/// Signs out the users who have a password but no authenticator app, except in the session that now requires one.
+pub(crate) fn end_sessions_without_second_factor(txn: &mut Transaction) {
+    let users = all(txn).filter(|(_, account)| account.password.is_some() && account.totp.is_none());
+    let kinds: Vec<_> = users.map(|(user, _)| ConsoleSessionKind::Member(user.id)).collect();
+    let own = if let Some(Credential::Session(id, _)) = &txn.caller.credential { id.clone() } else { String::new() };
+    console::keep_newest(txn, 0, |session| kinds.contains(&session.kind) && session.id != own);
     console::end_invalid(txn);
 }
 

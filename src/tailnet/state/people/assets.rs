@@ -6,12 +6,12 @@ use crate::apply::Transaction;
 use crate::credential::{federation, keys, oauth};
 use crate::previous_release;
 use crate::table::{
-    ApiKeys, ConsoleSessions, Directories, FederatedIdentities, Invitations, Nodes, OauthClients, PreAuthKeys, Shares,
-    UserInvites, Webhooks, stored_key,
+    ApiKeys, ConsoleSessions, Directories, FederatedIdentities, Invitations, LogStreamTable, Nodes, OauthClients,
+    PreAuthKeys, Shares, StoredSettings, UserInvites, Webhooks, stored_key,
 };
 use crate::{
     ApiKeyId, AuthKeyId, Done, FederatedIdentity, FederationEdit, NodeId, Outcome, Owner, PreAuthKey, Refused, Role,
-    State, Time, User, UserId, Webhook, node, sharing, webhook,
+    State, Time, User, UserId, Webhook, node, setting_names, sharing, webhook,
 };
 
 pub struct Asset {
@@ -47,6 +47,11 @@ pub enum AssetId {
     /// Sessions end with their user's access, so they are never listed.
     #[strum(to_string = "session:{0}")]
     Session(String),
+    #[strum(to_string = "log-stream:audit")]
+    LogStream,
+    /// The bucket in the stored settings. A directory is on the replicas, which only their administrators control.
+    #[strum(to_string = "backup-destination:s3")]
+    BackupBucket,
 }
 
 /// Returns a user's nodes and valid credentials, and everything that was created with those credentials.
@@ -96,6 +101,11 @@ pub(super) fn select(state: &State, user: Option<&User>, matches: &dyn Fn(&Issua
     for share in state.shares() {
         add(AssetId::Share(share.id), shared_node(state, share), &[share.terms.sharer]);
     }
+    if let Some(stream) = state.log_stream() {
+        add(AssetId::LogStream, &stream.config.destination.to_string(), &[]);
+    }
+    let bucket: Vec<_> = setting_names::BACKUP_BUCKET.iter().filter_map(|key| state.setting_text(key)).collect();
+    add(AssetId::BackupBucket, &bucket.join(" at "), &[]);
     all
 }
 
@@ -156,6 +166,8 @@ impl AssetId {
             ("federated-identity", id) => Self::FederatedIdentity(id.into()),
             ("webhook", id) => Self::Webhook(id.parse().ok()?),
             ("scim-token", domain) => Self::ScimToken(domain.into()),
+            ("log-stream", "audit") => Self::LogStream,
+            ("backup-destination", "s3") => Self::BackupBucket,
             _ => return None,
         })
     }
@@ -166,12 +178,17 @@ impl AssetId {
         if is_federated { Self::FederatedIdentity(id.into()) } else { Self::OauthClient(id.into()) }
     }
 
-    /// Returns true if this has a secret that its creator was shown.
+    /// Returns true if this has a secret that its creator knows.
     pub fn has_secret(&self) -> bool {
         matches!(
             self,
             Self::AuthKey(_) | Self::ApiKey(_) | Self::OauthClient(_) | Self::ScimToken(_) | Self::Webhook(_)
-        )
+        ) || self.is_destination()
+    }
+
+    /// Returns true if the cluster sends data to this, and its creator may control the receiving end.
+    pub fn is_destination(&self) -> bool {
+        matches!(self, Self::LogStream | Self::BackupBucket)
     }
 
     /// Identifies the record among those of all tables.
@@ -188,6 +205,8 @@ impl AssetId {
             Self::ReplicaInvitation(id) => stored_key::<Invitations>(id),
             Self::Share(id) | Self::ShareLink(id) => stored_key::<Shares>(id),
             Self::Session(id) => stored_key::<ConsoleSessions>(id),
+            Self::LogStream => stored_key::<LogStreamTable>(&()),
+            Self::BackupBucket => stored_key::<StoredSettings>(&setting_names::BACKUP_BUCKET[0].to_owned()),
         })
     }
 
@@ -217,7 +236,11 @@ impl AssetId {
             Self::ScimToken(domain) => edit!(txn.directories[domain] as Directories, |it| it.creator = creator),
             Self::Invitation(id) => edit!(txn.user_invites[id] as UserInvites, |it| it.inviter = creator),
             Self::Share(id) => edit!(txn.shares[id] as Shares, |it| it.terms.sharer = creator),
-            Self::ReplicaInvitation(_) | Self::ShareLink(_) | Self::Session(_) => {}
+            Self::ReplicaInvitation(_)
+            | Self::ShareLink(_)
+            | Self::Session(_)
+            | Self::LogStream
+            | Self::BackupBucket => {}
         }
         issuance::transfer(txn, self, from, to.id);
         Ok(())
@@ -237,6 +260,8 @@ impl AssetId {
             Self::Share(id) => sharing::revoke(txn, *id),
             Self::ShareLink(id) => sharing::close_invitations(txn, &|share| share.id == *id),
             Self::Session(id) => txn.delete::<ConsoleSessions>(id),
+            // Deleting the stream would lose its pending entries.
+            Self::LogStream | Self::BackupBucket => issuance::edit(txn, self, |it| it.is_exposed = true),
         }
         Ok(Done::Nothing)
     }

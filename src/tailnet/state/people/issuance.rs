@@ -5,15 +5,16 @@
 //! infrastructure, and [`suspension`] decides when they work.
 
 use super::assets::AssetId;
-use super::{Person, admission, assets, chain, directory, edit_person, person, suspension};
+use super::{Person, admission, assets, chain, directory, edit_person, operators, person, suspension};
 use crate::apply::Transaction;
 use crate::credential::console;
 use crate::table::{
-    ApiKeys, ConsoleSessions, Directories, FederatedIdentities, Invitations, Issuances, OauthClients, People,
-    PreAuthKeys, Shares, Table, UserInvites, Users, Webhooks,
+    ApiKeys, ConsoleSessions, Directories, FederatedIdentities, Invitations, Issuances, LogStreamTable, OauthClients,
+    People, PreAuthKeys, Shares, StoredSettings, Table, UserInvites, Users, Webhooks,
 };
 use crate::{
-    Command, Credential, Issuer, Refused, Role, State, Time, User, UserId, WebhookEdit, previous_release, user,
+    Command, Credential, Issuer, Refused, Role, State, Time, User, UserId, WebhookEdit, previous_release,
+    setting_names, user,
 };
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -36,12 +37,19 @@ pub(crate) struct Issuance {
     /// The people who had left before the upgrade. The credential works until the end of the handover.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub excused: BTreeSet<UserId>,
-    /// Whether the account of one of the people was reset, so that an intruder may know the secret.
+    /// Whether the account of one of the people was reset, so that an intruder may know the secret, or whether this is a
+    /// revoked destination.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_exposed: bool,
     /// Whether this is a link from before the upgrade, which every admin could read.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub was_listed: bool,
+    /// The cluster operators who may know the secret. They are users of the default tailnet.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub operators: BTreeSet<UserId>,
+    /// Those of them who have since lost their rights.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub former_operators: BTreeSet<UserId>,
 }
 
 macro_rules! credentials {
@@ -118,6 +126,9 @@ pub(crate) fn adopt(txn: &mut Transaction, key: &AssetId, person: UserId) {
 /// Returns the highest role that the people behind a credential allow, or `None` if one of them is not admitted.
 pub(crate) fn role_limit(state: &State, id: &AssetId) -> Option<Role> {
     let Some(issuance) = of(state, id) else { return Some(Role::Admin) };
+    if issuance.is_blocked() {
+        return None;
+    }
     issuance.people.iter().try_fold(Role::Admin, |limit, user| Some(limit.min(issuance.role_allowed_by(state, *user)?)))
 }
 
@@ -137,6 +148,11 @@ pub fn person_behind(state: &State, credential: &Issuer) -> Option<UserId> {
 }
 
 impl Issuance {
+    /// Returns true if the credential is suspended regardless of its people's rights in this tailnet.
+    pub(crate) fn is_blocked(&self) -> bool {
+        self.is_exposed || !self.former_operators.is_empty()
+    }
+
     /// Returns the highest role that one of the people allows, or `None` if they are not admitted.
     pub(super) fn role_allowed_by(&self, state: &State, user: UserId) -> Option<Role> {
         match admission::of(state, user) {
@@ -157,6 +173,7 @@ impl Issuance {
         self.people.extend(editor.people);
         self.demoted.extend(editor.demoted);
         self.excused.extend(editor.excused);
+        self.operators.extend(editor.operators);
         editor.issuers.into_iter().for_each(|row| self.add_issuer(row));
         self
     }
@@ -186,16 +203,22 @@ impl Issuance {
     }
 
     pub(super) fn by_caller<'t>(txn: &'t Transaction) -> (Self, Option<&'t str>) {
-        match &txn.caller.credential {
-            Some(Credential::ApiKey(id, _)) => Self::by(txn, &Issuer::ApiKey(*id)),
-            Some(Credential::Session(id, _)) => Self::by(txn, &Issuer::Session(id.clone())),
+        let (mut issuance, label) = Self::by_credential(txn, txn.caller.credential.as_ref());
+        issuance.operators.extend(&txn.operators);
+        (issuance, label)
+    }
+
+    pub(super) fn by_credential<'s>(state: &'s State, credential: Option<&Credential>) -> (Self, Option<&'s str>) {
+        match credential {
+            Some(Credential::ApiKey(id, _)) => Self::by(state, &Issuer::ApiKey(*id)),
+            Some(Credential::Session(id, _)) => Self::by(state, &Issuer::Session(id.clone())),
             Some(Credential::Token(token, _)) => {
                 let id = token.client.clone();
-                let (creator, id) = match txn.oauth_client(&id) {
+                let (creator, id) = match state.oauth_client(&id) {
                     Some(client) => (client.note.creator, AssetId::OauthClient(id)),
-                    None => (txn.federated_identity(&id).and_then(|it| it.creator), AssetId::FederatedIdentity(id)),
+                    None => (state.federated_identity(&id).and_then(|it| it.creator), AssetId::FederatedIdentity(id)),
                 };
-                (Self::below(txn, id).with_person(creator), None)
+                (Self::below(state, id).with_person(creator), None)
             }
             Some(Credential::Verified(_)) | None => Default::default(),
         }
@@ -266,7 +289,8 @@ pub(crate) fn reconcile(txn: &mut Transaction, command: Option<&Command>) -> Res
     // Imported secrets are hashed, so the admin who imports them doesn't learn them.
     if txn.has_written(TABLES) && !matches!(command, Some(Command::Import { .. })) {
         for id in created(txn) {
-            let issuance = of_new(txn, &id, command);
+            let mut issuance = of_new(txn, &id, command);
+            issuance.operators.extend(&txn.operators);
             if let (AssetId::ApiKey(_) | AssetId::Session(_), Some(person)) = (&id, issuance.person) {
                 user::check_enabled(txn, person)?;
             }
@@ -280,18 +304,44 @@ pub(crate) fn reconcile(txn: &mut Transaction, command: Option<&Command>) -> Res
     match command {
         _ if !txn.has_current_rules() => {}
         Some(Command::Import { .. }) => adopt_by_creators(txn),
-        Some(command) => chain::follow(txn, command)?,
+        Some(command) => {
+            follow_destinations(txn);
+            chain::follow(txn, command)?
+        }
         None => {}
     }
     let mut has_revoked = false;
     for id in txn.touched_users() {
         suspension::follow_user(txn, id)?;
+        operators::follow_user(txn, id);
         has_revoked |= follow_user(txn, id)?;
     }
     if has_revoked {
         console::end_invalid(txn);
     }
     Ok(())
+}
+
+/// Records who has chosen where the audit log and the backups go.
+fn follow_destinations(txn: &mut Transaction) {
+    if txn.has_written(&[LogStreamTable::NUMBER]) {
+        let version = txn.log_stream().map(|stream| stream.version);
+        // A stream's configuration is replaced as a whole.
+        if version != txn.record_before::<LogStreamTable>(&()).map(|stream| stream.version) {
+            let issuance = version.map(|_| Issuance::by_caller(txn).0).unwrap_or_default();
+            store(txn, &AssetId::LogStream, issuance);
+        }
+    }
+    let keys = setting_names::BACKUP_BUCKET;
+    if txn.touched().stored_settings && txn.written_keys::<StoredSettings>().any(|key| keys.contains(&key.as_str())) {
+        let (id, editor) = (AssetId::BackupBucket, Issuance::by_caller(txn).0);
+        let issuance = match of(txn, &id) {
+            _ if keys.iter().all(|key| txn.stored_setting(key).is_none()) => Issuance::default(),
+            Some(earlier) => earlier.clone().shared_with(editor),
+            None => editor,
+        };
+        store(txn, &id, issuance);
+    }
 }
 
 fn of_new(txn: &Transaction, id: &AssetId, command: Option<&Command>) -> Issuance {
@@ -346,6 +396,7 @@ fn follow_user(txn: &mut Transaction, id: UserId) -> Result<bool, Refused> {
 /// Restricts a user's credentials before a merge lowers their role.
 pub(super) fn demote(txn: &mut Transaction, user: &User) -> Result<(), Refused> {
     mark_demoted(txn, user.id);
+    operators::suspend(txn, user.id);
     if user.access.role == Role::Admin {
         let person = person(txn, user.id);
         revoke_known(txn, user, &person)?;
@@ -436,6 +487,7 @@ pub(super) fn transfer(txn: &mut Transaction, id: &AssetId, from: UserId, to: Us
 }
 
 pub(crate) fn follow_merge(txn: &mut Transaction, from: UserId, into: UserId) {
+    operators::follow_merge(txn, from, into);
     for (key, issuance) in txn.tables.issuances.clone().iter().filter(|(_, it)| it.people.contains(&from)) {
         txn.put::<Issuances>(key.clone(), replace(issuance, from, into));
     }

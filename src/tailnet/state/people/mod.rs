@@ -8,6 +8,7 @@
 //! | Is this someone whom an admin invited? | [`local_user`] |
 //! | Whose credential is this? | [`issuance`] |
 //! | Does it work after they have left? | [`suspension`] |
+//! | Does it work after the operator who created it has left? | [`operators`] |
 //! | What ends when it is revoked? | [`chain`] |
 
 pub mod access;
@@ -25,6 +26,7 @@ pub mod issuance;
 pub mod local_user;
 pub mod moving;
 pub mod offboarding;
+pub mod operators;
 pub mod provider_id;
 pub mod renaming;
 pub mod suspension;

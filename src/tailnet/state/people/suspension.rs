@@ -2,17 +2,17 @@
 //!
 //! OAuth clients, federated identities, SCIM tokens, webhooks and auth keys serve the tailnet, so they are not deleted
 //! when their creator leaves. They stop until that person has their rights again, or until an admin adopts them, which
-//! replaces the secret.
+//! replaces the secret. The same applies to the log stream and the backup bucket, whose receiving end they may control.
 
 use super::assets::{self, Asset, AssetId, edit};
 use super::issuance::{self, Issuance};
-use super::{admission, directory};
+use super::{admission, directory, operators};
 use crate::apply::{Edited, Transaction};
 use crate::credential::console;
 use crate::table::{
     ApiKeys, Directories, FederatedIdentities, Handover, Issuances, OauthClients, PreAuthKeys, Users, Webhooks,
 };
-use crate::{Done, Missing, Owner, Refused, Role, SecretHash, State, Time, User, UserConflict, UserId};
+use crate::{Done, Expiry, Missing, Owner, Refused, Role, SecretHash, State, Time, User, UserConflict, UserId, node};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -56,7 +56,7 @@ fn leavers<'s>(state: &'s State, id: &AssetId, issuance: &'s Issuance) -> impl I
 pub fn is_suspended(state: &State, id: &AssetId) -> bool {
     issuance::of(state, id).filter(|_| state.has_current_rules()).is_some_and(|issuance| {
         let is_excused = |user: &UserId| handover_end(state).is_some() && issuance.excused.contains(user);
-        issuance.is_exposed || leavers(state, id, issuance).any(|user| !is_excused(&user))
+        issuance.is_blocked() || leavers(state, id, issuance).any(|user| !is_excused(&user))
     })
 }
 
@@ -79,6 +79,8 @@ pub fn is_adoptable(state: &State, id: &AssetId) -> bool {
         AssetId::FederatedIdentity(id) => state.federated_identity(id).is_some(),
         AssetId::Webhook(id) => state.tables.webhooks.contains_key(id),
         AssetId::ScimToken(domain) => directory::all(state).any(|(it, found)| it == domain && found.token.is_some()),
+        AssetId::LogStream => state.log_stream().is_some(),
+        AssetId::BackupBucket => issuance::of(state, id).is_some(),
         _ => false,
     }
 }
@@ -98,7 +100,7 @@ pub fn depending_on(state: &State, user: &User) -> Vec<Asset> {
 /// Returns the credentials that are suspended, or will be at the end of the handover.
 pub fn orphans(state: &State) -> Vec<Orphan> {
     let is_affected = |it: &Issuance| {
-        it.is_exposed || it.people.iter().any(|user| it.role_allowed_by(state, *user) != Some(Role::Admin))
+        it.is_blocked() || it.people.iter().any(|user| it.role_allowed_by(state, *user) != Some(Role::Admin))
     };
     if !state.has_current_rules() || !state.tables.issuances.values().any(|it| is_affected(it)) {
         return Vec::new();
@@ -111,6 +113,10 @@ pub fn orphans(state: &State) -> Vec<Orphan> {
                 (Some(user), Ok(_)) => format!("{} is no longer an admin", user.name),
                 (Some(user), Err(_)) => format!("{} has no access", user.name),
             },
+            None if !issuance.former_operators.is_empty() => "its creator is no longer a cluster operator".into(),
+            None if issuance.is_exposed && asset.id.is_destination() => {
+                "the credential or account that configured it was revoked or reset".into()
+            }
             None if issuance.is_exposed => "its creator's account was reset".into(),
             None => return None,
         };
@@ -125,7 +131,12 @@ pub fn orphans(state: &State) -> Vec<Orphan> {
 pub(super) fn after_reset(txn: &mut Transaction, user: &User) -> Result<(), Refused> {
     for Asset { id, .. } in assets::owned(txn, user) {
         match id {
-            AssetId::Node(_) => {}
+            // A WireGuard peer could not log in again.
+            AssetId::Node(id) => {
+                if txn.node(id).is_some_and(|it| it.wireguard.is_none() && !it.expired) {
+                    node::apply::set_expiry(txn, id, Expiry::Now)?;
+                }
+            }
             AssetId::Share(share) => _ = AssetId::ShareLink(share).revoke(txn)?,
             AssetId::AuthKey(key) if txn.pre_auth_key(key).is_some_and(|it| it.owner == Owner::User(user.id)) => {
                 _ = id.revoke(txn)?
@@ -140,6 +151,7 @@ pub(super) fn after_reset(txn: &mut Transaction, user: &User) -> Result<(), Refu
             id.revoke(txn)?;
         }
     }
+    operators::after_reset(txn, user.id);
     console::end_invalid(txn);
     Ok(())
 }
@@ -212,7 +224,7 @@ pub(super) fn excused(state: &State, id: &AssetId) -> BTreeSet<UserId> {
 }
 
 /// Returns a user's role before this command and now, where they have access.
-fn rights(txn: &Transaction, id: UserId) -> (Option<Role>, Option<Role>) {
+pub(super) fn rights(txn: &Transaction, id: UserId) -> (Option<Role>, Option<Role>) {
     let role = |user: &User| (!user.is_disabled()).then_some(user.access.role);
     (txn.record_before::<Users>(&id).and_then(|it| role(&it)), txn.user(id).and_then(|it| role(it)))
 }

@@ -5,7 +5,7 @@
 use crate::apply::Transaction;
 use crate::table::{FileSettingsTable, UserApproval};
 use crate::trash::TrashLimits;
-use crate::{State, confirmation, migrate, setting_names, trash};
+use crate::{State, confirmation, migrate, people, setting_names, trash};
 use quorumscale_util::duration;
 use std::cmp::Reverse;
 use std::time::Duration;
@@ -25,6 +25,13 @@ pub(crate) fn reconcile(txn: &mut Transaction) {
     if !txn.tables.confirmations.is_empty() && confirmation_period(txn) != confirmation_period(txn.before()) {
         confirmation::follow_period(txn);
     }
+    if txn.has_current_rules() && requires_second_factor(txn) && !requires_second_factor(txn.before()) {
+        people::accounts::end_sessions_without_second_factor(txn);
+    }
+}
+
+fn requires_second_factor(state: &State) -> bool {
+    highest(state, setting_names::USERS_REQUIRE_SECOND_FACTOR, false, |text| text.parse().ok())
 }
 
 pub(crate) fn confirmation_period(state: &State) -> Duration {

@@ -12,7 +12,7 @@ use crate::tailnets::AcrossTailnets;
 use crate::{
     AuthId, Caller, Change, Command, Done, Envelope, LOGINS_PER_SOURCE_BOUND, Limit, LockCredentials, MAX_LOGINS,
     Missing, Outcome, PendingLogin, Proposal, Refused, Removal, State, TailnetConflict, TailnetId, Time, apply, clock,
-    funnel_domains, login, previous_release, setting_names, sharing, table, tailnets,
+    funnel_domains, login, people, previous_release, setting_names, sharing, table, tailnets,
 };
 
 /// The number of tailnets that one tick reaches. The others stay due.
@@ -53,7 +53,11 @@ pub(crate) fn run(root: &mut Transaction, proposal: &Proposal) -> Outcome {
     check(command, &before, operator.is_some(), is_request)?;
     let trimmed = super::reports::within_quota(root, &before, proposal);
     let proposal = trimmed.as_ref().unwrap_or(proposal);
-    let (done, state, writes) = prepare(root, State::clone(&before), &mut |txn| apply::run_request(txn, proposal))?;
+    let operators = people::operators::behind(root, credential);
+    let (done, state, writes) = prepare(root, State::clone(&before), &mut |txn| {
+        txn.operators.clone_from(&operators);
+        apply::run_request(txn, proposal)
+    })?;
     if state.base_domain() != before.base_domain() {
         SettingScope::check(setting_names::DNS_BASE_DOMAIN, operator.is_some())?;
     }

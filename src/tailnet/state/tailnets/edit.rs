@@ -8,6 +8,7 @@ use super::{
 use crate::apply::{Edited, Transaction, Write};
 use crate::credential::oauth;
 use crate::node::session;
+use crate::people::operators;
 use crate::table::{Replicas, SettingsTable, StoredSettings, TailnetTable, Withdrawals};
 #[allow(clippy::disallowed_types, reason = "implements tailnets")]
 use crate::tailnets::AcrossTailnets;
@@ -188,6 +189,7 @@ fn create(root: &mut Transaction, new: &NewTailnet) -> Result<TailnetId, Refused
         ephemeral_timeout: Duration::from_secs(120),
     };
     let copy_replicas = replica_copier(root);
+    let creators = operators::behind(root, root.caller.credential.as_ref());
     let (_, state, writes) = prepare(root, State::default(), &mut |txn| {
         txn.put::<TailnetTable>((), tailnet.clone());
         txn.put::<SettingsTable>((), settings.clone());
@@ -195,6 +197,7 @@ fn create(root: &mut Transaction, new: &NewTailnet) -> Result<TailnetId, Refused
         copy_replicas(txn);
         record(txn, &tailnet, "tailnet.create", &format!("domain {}", settings.base_domain));
         let Some((id, hash)) = new.client.clone() else { return Ok(Done::Nothing) };
+        operators::record(txn, &id, &creators);
         let (scopes, tags, note) = ("all".parse().into_iter().collect(), Default::default(), KeyNote::default());
         oauth::create(txn, OauthClient { id, hash: hash.into(), scopes, tags, created: txn.now(), note, rotations: 0 })
     })?;

@@ -11,20 +11,20 @@ use quorumscale_state::testing::{portable_tables, table_of};
 use quorumscale_state::trash::{TrashEdit, limits};
 use serde_json::json;
 
-const ACME: TailnetId = TailnetId(TailnetId::HOSTED.start);
+pub(super) const ACME: TailnetId = TailnetId(TailnetId::HOSTED.start);
 
-fn write(world: &mut World, tailnet: TailnetId, command: impl Into<Envelope>) -> Outcome {
+pub(super) fn write(world: &mut World, tailnet: TailnetId, command: impl Into<Envelope>) -> Outcome {
     let proposal = world.proposal(Envelope { tailnet, ..command.into() });
     world.wait(1);
     world.state.apply(world.state.index() + 1, &proposal).outcome
 }
 
-fn acme(world: &World) -> &State {
+pub(super) fn acme(world: &World) -> &State {
     world.state.hosted(ACME).unwrap()
 }
 
 /// Adds a hosted tailnet with a directory.
-fn host(world: &mut World) {
+pub(super) fn host(world: &mut World) {
     let (display_name, sealed_key, quotas, seed, client) = Default::default();
     let new = NewTailnet {
         name: "acme".into(),

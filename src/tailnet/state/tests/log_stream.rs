@@ -5,7 +5,7 @@ use super::*;
 /// The number of entries that the audit log keeps for a member.
 const QUOTA: usize = 1_000;
 
-fn config(url: &str) -> LogStreamEdit {
+pub(super) fn config(url: &str) -> LogStreamEdit {
     LogStreamEdit::Set(Box::new(LogStreamConfig {
         destination: LogDestination::Splunk { url: url.into() },
         user: String::new(),

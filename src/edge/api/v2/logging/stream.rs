@@ -12,6 +12,7 @@ use quorumscale_admin::error::OperationError;
 use quorumscale_admin::log_stream;
 use quorumscale_cluster::WriteContext;
 use quorumscale_log_stream::url;
+use quorumscale_state::people::{assets::AssetId, suspension};
 use quorumscale_state::{LogDestination, LogStream, LogStreamConfig, State as View};
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -72,7 +73,7 @@ impl From<LogStreamConfig> for LogStreamConfiguration {
 pub struct LogStreamStatus {
     /// The time of the last request, or Go's zero time if there was none.
     last_activity: String,
-    /// Empty unless the last request failed.
+    /// Empty unless the last request failed or the stream is suspended.
     last_error: String,
     max_body_size: u64,
     num_bytes_sent: u64,
@@ -135,7 +136,10 @@ pub(crate) async fn status(
     let rate = |total: u64| total as f64 / seconds;
     Ok(Json(LogStreamStatus {
         last_activity: progress.last_request.map_or_else(|| ZERO_TIME.into(), |time| time.to_string()),
-        last_error: progress.failure.as_ref().map(|failure| failure.error.clone()).unwrap_or_default(),
+        last_error: match suspension::check(&view, &AssetId::LogStream) {
+            Ok(()) => progress.failure.as_ref().map(|failure| failure.error.clone()).unwrap_or_default(),
+            Err(suspended) => suspended.to_string(),
+        },
         max_body_size: progress.max_body_size,
         num_bytes_sent: progress.bytes_sent,
         num_entries_sent: progress.entries_sent,

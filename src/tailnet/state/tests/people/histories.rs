@@ -275,7 +275,8 @@ impl Company {
         let create = AccountEdit::Create { invite: id.clone(), methods, session: session(world, user, &id) };
         edit(world, PeopleEdit::Account(create.into())).unwrap();
         let (_, session) = sign_in(world, &id).unwrap();
-        self.revoke(who, |held| !matches!(held, Held::Laptop(_)));
+        self.revoke(who, |_| true);
+        self.add_laptop(who, user);
         self.people[who].held.extend([Held::Password(id), Held::Session(session)]);
     }
 

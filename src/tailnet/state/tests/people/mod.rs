@@ -62,6 +62,12 @@ fn set_end_date(world: &mut World, user: UserId, seconds: u64) {
     edit(world, PeopleEdit::Access(AccessEdit::SetEndDate { user, end })).unwrap();
 }
 
+fn store_setting(world: &World, key: &str, value: &str) -> Command {
+    let values = [(key.to_owned(), Some(StoredValue::Text(value.into())))].into();
+    let version = world.state.settings_version();
+    Command::EditSettings { edit: SettingsEdit { version, values, core: None, removed_nameservers: Vec::new() } }
+}
+
 fn is_disabled(world: &World, user: UserId) -> bool {
     world.state.user(user).unwrap().is_disabled()
 }

@@ -170,3 +170,67 @@ fn upgrade_gives_notice_before_it_suspends_a_leavers_credentials() {
         assert_eq!(working(&world, &clients), [false, false, false, !has_issuances]);
     }
 }
+
+#[test]
+fn reset_makes_the_persons_nodes_log_in_again() {
+    let mut world = World::new();
+    world.key("old", Owner::User(BOB), true, false);
+    let (other, own) = (world.node(1), world.register("old", registration(2)));
+    reset(&mut world, "bob");
+    assert_eq!([other, own].map(|id| world.get(id).is_expired(world.now)), [false, true]);
+    assert_eq!(world.refused(with_key("old", registration(2))), Refused::AuthKeyRevoked);
+    world.key("new", Owner::User(BOB), false, false);
+    assert_eq!(world.register("new", registration(2)), own);
+    assert!(!world.get(own).is_expired(world.now));
+}
+
+#[test]
+fn destinations_are_suspended_until_they_are_adopted() {
+    let endings: [fn(&mut World); 4] = [
+        |world| _ = world.ok(Command::SetUserDisabled { user: BOB, disabled: true }),
+        |world| _ = world.ok(Command::ExpireApiKey { id: ApiKeyId(1) }),
+        |world| _ = offboard(world, BOB, &[]).unwrap(),
+        |world| reset(world, "bob"),
+    ];
+    for (number, end) in endings.into_iter().enumerate() {
+        let mut world = World::new();
+        set_role(&mut world, BOB, Role::Admin);
+        let caller = through(Some(api_key(&mut world, None, "bob")));
+        let stream = Command::EditLogStream { edit: crate::log_stream::config("https://logs.example.com") };
+        let bucket = store_setting(&world, "cluster.backup.s3.url", "s3://backups");
+        for command in [stream, bucket] {
+            world.run_as(caller.clone(), command).unwrap();
+        }
+        let ids = [AssetId::LogStream, AssetId::BackupBucket];
+        let suspended = |world: &World| ids.iter().filter(|id| suspension::is_suspended(&world.state, id)).count();
+        assert_eq!(suspended(&world), 0);
+        end(&mut world);
+        assert_eq!((suspended(&world), suspension::orphans(&world.state).len()), (2, 2), "ending {number}");
+        for id in &ids {
+            adopt(&mut world, &id.to_string()).unwrap();
+        }
+        assert!(suspended(&world) == 0 && world.state.log_stream().is_some(), "ending {number}");
+    }
+}
+
+#[test]
+fn operators_credentials_in_hosted_tailnets_follow_their_rights() {
+    use crate::lifecycle::{ACME, acme, host, write};
+    let mut world = World::new();
+    set_role(&mut world, BOB, Role::Admin);
+    let own = Credential::ApiKey(api_key(&mut world, None, "bob"), Role::Admin);
+    host(&mut world);
+    let keys = [("bob", Some(own)), ("socket", None)].map(|(prefix, credential)| {
+        let (prefix, hash, owner) = (prefix.to_owned(), SecretHash::of("secret"), String::new());
+        let create = Command::CreateApiKey { owner, prefix, hash, expiration: None, role: Role::Admin, user: None };
+        let envelope = Envelope { caller: Caller::operator(credential), ..Envelope::from(create) };
+        let Ok(Done::ApiKey(key)) = write(&mut world, ACME, envelope) else { panic!("not a key") };
+        key.id
+    });
+    for disabled in [true, false] {
+        write(&mut world, TailnetId::DEFAULT, Command::SetUserDisabled { user: BOB, disabled }).unwrap();
+        let valid = keys.map(|id| Credential::ApiKey(id, Role::Admin).is_valid(acme(&world), world.now));
+        assert_eq!(valid, [!disabled, true]);
+        assert_eq!(suspension::orphans(acme(&world)).len(), usize::from(disabled));
+    }
+}

@@ -105,3 +105,16 @@ fn emailed_invitation_ends_with_its_address() {
         assert_eq!(invites::get(&world.state, address, world.now).is_ok(), is_valid);
     }
 }
+
+#[test]
+fn requiring_a_second_factor_signs_out_users_with_only_a_password() {
+    let mut world = with_account();
+    invite(&mut world, None, "alice").unwrap();
+    let (methods, session) = (vec![MethodChange::SetPassword("hash".into())], histories::session(&world, ALICE, "a"));
+    edit(&mut world, PeopleEdit::Account(AccountEdit::Create { invite: "alice".into(), methods, session }.into()))
+        .unwrap();
+    let require = store_setting(&world, "users.require_second_factor", "true");
+    world.ok(require);
+    let left: Vec<_> = world.state.console_sessions().map(|session| session.kind).collect();
+    assert_eq!(left, [ConsoleSessionKind::Member(BOB)]);
+}

@@ -40,7 +40,9 @@ export function orphans(app) {
 async function adopt(id, name) {
   const text = id.startsWith("federated-identity:")
     ? "Check that its rules admit only your own workloads."
-    : "It gets a new secret, and the former one stops working.";
+    : /^(log-stream|backup-destination):/.test(id)
+      ? "Check that your organization controls this destination, and that those who have left cannot read it."
+      : "It gets a new secret, and the former one stops working.";
   if (!(await confirm({ title: `Adopt ${name}?`, text, action: "Adopt" }))) return;
   const { secret } = await request("POST", "/orphans/adopt", { id });
   if (secret) await reveal("The new secret", secret);

@@ -10,6 +10,7 @@ import { form } from "../../ui/form.js";
 import { date, relativeTime } from "../../ui/format.js";
 import { callout, card, section } from "../../ui/layout.js";
 import { cell, pagedTable } from "../../ui/table.js";
+import { consequences } from "../trash/undo.js";
 import { deliveryState } from "./emails.js";
 import { ROLES } from "./actions.js";
 
@@ -76,10 +77,13 @@ export async function inviteUser() {
  * @param {import("../../types").User} user
  * @param {boolean} reset
  */
-export async function inviteAgain({ name, email, provider }, reset) {
+export async function inviteAgain({ id, name, email, provider }, reset) {
   const text =
-    "Their passkeys, password and sessions are deleted, their keys are revoked, and you get a new invitation link. Other credentials that they created are suspended until an admin adopts them. Their machines stay connected.";
-  if (reset && !(await confirm({ title: `Reset the account of ${name}?`, text, action: "Reset" }))) return;
+    "Their passkeys, password and sessions are deleted, their keys are revoked, and you get a new invitation link. Other credentials that they created are suspended until an admin adopts them. Their machines must log in again.";
+  if (reset) {
+    const details = [text, await consequences([`reset:${id}`])];
+    if (!(await confirm({ title: `Reset the account of ${name}?`, text: details, action: "Reset" }))) return;
+  }
   // A name that two users share refers to the local one.
   await showLink(await request("POST", "/invites", { name: (provider && email) || name, reset }));
 }

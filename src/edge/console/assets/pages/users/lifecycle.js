@@ -23,6 +23,8 @@ const KINDS = {
   "replica-invitation": "Replica invitation",
   share: "Share of",
   "share-link": "Link to share",
+  "log-stream": "Log stream to",
+  "backup-destination": "Backups to",
 };
 
 /**
