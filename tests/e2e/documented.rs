@@ -512,6 +512,12 @@ async fn command_reference() {
     page.next().await;
     page.fill("KEY", &ssh_session(&cluster, 1, &server).await);
 
+    page.run_until("quorumscale policy namesakes").await;
+    cluster.create_user(1, "sam");
+    cluster.set_policy(1, &POLICY.replace(r#""tag:db": ["alice@"]"#, r#""tag:db": ["alice@", "sam@"]"#));
+    cluster.cli(1, "users rename --name sam --new-name samuel");
+    cluster.create_user(1, "sam");
+
     page.run_until("quorumscale shares create").await;
     page.run_extra("quorumscale --tailnet lab users create grace").await;
     tailnets::create_share(&mut page).await;
