@@ -124,7 +124,7 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
         Command::Update(args) => update(context, args).await,
         Command::Delete(Selector { id }) => {
             const ACTION: &str = "deleting federated identity";
-            let _: Value = find(context, ACTION, &id, KEY_TYPE).await?;
+            let _: (Value, _) = find(context, ACTION, &id, KEY_TYPE).await?;
             context.require_confirmation(&format!(
                 "Delete federated identity {id}? Its tokens and their credentials will stop working."
             ))?;
@@ -160,7 +160,7 @@ async fn update(context: &mut Context<'_>, args: Update) -> Result<(), Error> {
     if changes.is_empty() && keeps_claims && [&issuer, &subject, &audience].iter().all(|flag| flag.is_none()) {
         return Err(Error::message("nothing to update: give a flag such as --subject or --scope"));
     }
-    let current: Identity = find(context, ACTION, &id, KEY_TYPE).await?;
+    let (current, writer): (Identity, _) = find(context, ACTION, &id, KEY_TYPE).await?;
     let wanted = Identity {
         key: changes.apply(context, current.key),
         issuer: issuer.unwrap_or(current.issuer),
@@ -169,8 +169,7 @@ async fn update(context: &mut Context<'_>, args: Update) -> Result<(), Error> {
         custom_claim_rules: current.custom_claim_rules.into_iter().filter(|_| !no_claims).chain(claims).collect(),
         ..Identity::default()
     };
-    let updated: Identity =
-        context.client()?.send(ACTION, V2::updateKey.at([&CURRENT_TAILNET, &id]), &wanted.request()).await?;
+    let updated: Identity = writer.send(ACTION, V2::updateKey.at([&CURRENT_TAILNET, &id]), &wanted.request()).await?;
     updated.show(context, "updated")
 }
 

@@ -2,15 +2,16 @@
 
 use super::context::Context;
 use super::error::Error;
-use super::table::{Cell, Table};
+use super::table::{Cell, Table, sanitize};
 use clap::{Args, Subcommand};
-use quorumscale_admin::policy::groups::{GroupChange, Groups};
+use quorumscale_admin::policy::groups::{GroupChange, GroupChanged, Groups, full_name};
 use quorumscale_api::route::V1;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 pub(super) const EXAMPLES: &[&str] = &[
     "groups create support",
     "groups add-members support alice",
+    "groups add-members support bob --for 7d",
     "groups remove-members support alice",
     "groups delete support",
 ];
@@ -28,8 +29,14 @@ pub(super) enum Command {
         users: Vec<String>,
     },
     /// Add users to a group, by name or email address
-    AddMembers(Members),
-    /// Remove users from a group
+    AddMembers {
+        #[command(flatten)]
+        members: Members,
+        /// End the membership after this time, such as 7d, and leave the policy unchanged
+        #[arg(long = "for", value_name = "duration")]
+        duration: Option<String>,
+    },
+    /// Remove users from a group, and end their temporary memberships
     RemoveMembers(Members),
     /// Delete a group from the policy
     Delete {
@@ -47,25 +54,44 @@ pub(super) struct Members {
 }
 
 pub(super) async fn run(context: &mut Context<'_>, command: Command) -> Result<(), Error> {
-    let (name, change, text) = match command {
+    let (name, change) = match command {
         Command::List => return list(context).await,
         Command::Delete { name } => {
             context.require_confirmation(&format!("Delete the group {name:?}?"))?;
             let response: Value = context.client()?.call("deleting the group", V1::deleteGroup.at([&name])).await?;
             return context.show("Group deleted", &response);
         }
-        Command::Create { name, users } => {
-            (name, GroupChange { create: true, add: users, remove: Vec::new() }, "Group created")
+        Command::AddMembers { members: Members { name, users }, duration: Some(duration) } => {
+            let body = json!({ "group": name, "users": users, "duration": duration });
+            let response: Value = context.client()?.send("adding temporary members", V1::grantAccess, &body).await?;
+            let text = format!("Added {} to {} for {duration}", users.join(", "), full_name(&name));
+            return context.show(sanitize(&text), &response);
         }
-        Command::AddMembers(Members { name, users }) => {
-            (name, GroupChange { add: users, ..Default::default() }, "Members added")
+        Command::Create { name, users } => (name, GroupChange { create: true, add: users, remove: Vec::new() }),
+        Command::AddMembers { members: Members { name, users }, duration: None } => {
+            (name, GroupChange { add: users, ..Default::default() })
         }
-        Command::RemoveMembers(Members { name, users }) => {
-            (name, GroupChange { remove: users, ..Default::default() }, "Members removed")
-        }
+        Command::RemoveMembers(Members { name, users }) => (name, GroupChange { remove: users, ..Default::default() }),
     };
     let response: Value = context.client()?.send("changing the group", V1::changeGroup.at([&name]), &change).await?;
+    let text = match serde_json::from_value::<GroupChanged>(response.clone()) {
+        _ if change.create => "Group created".into(),
+        Ok(changed) => summary(&full_name(&name), &changed),
+        // An older server doesn't report the details.
+        Err(_) => "Group changed".into(),
+    };
     context.show(text, &response)
+}
+
+fn summary(group: &str, GroupChanged { added, removed, ended }: &GroupChanged) -> String {
+    let parts =
+        [("Added", added, "to"), ("Removed", removed, "from"), ("Ended the temporary membership of", ended, "in")];
+    let lines: Vec<_> = parts
+        .into_iter()
+        .filter(|(_, users, _)| !users.is_empty())
+        .map(|(verb, users, preposition)| sanitize(&format!("{verb} {} {preposition} {group}", users.join(", "))))
+        .collect();
+    if lines.is_empty() { "Nothing was changed: the group already lists these users".into() } else { lines.join("\n") }
 }
 
 async fn list(context: &mut Context<'_>) -> Result<(), Error> {

@@ -1,5 +1,6 @@
 //! The `oauth-clients` commands.
 
+use super::client::Client;
 use super::context::Context;
 use super::error::Error;
 use super::go_format;
@@ -128,7 +129,7 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
             if id.is_empty() {
                 return Err(Error::message("--id is required"));
             }
-            let _: Value = find(context, ACTION, &id, KEY_TYPE).await?;
+            let _: (Value, _) = find(context, ACTION, &id, KEY_TYPE).await?;
             super::impact::confirm_revocation(context, format!("oauth-client:{id}")).await?;
             let _: Value = context.client()?.call(ACTION, V2::deleteKey.at([&CURRENT_TAILNET, &id])).await?;
             context.show(format!("OAuth client {id} deleted"), &json!({ "id": id }))
@@ -157,10 +158,10 @@ async fn update(context: &mut Context<'_>, Update { id, changes }: Update) -> Re
     if changes.is_empty() {
         return Err(Error::message("nothing to update: give --scope, --tag, --no-tags or --description"));
     }
-    let current = find(context, ACTION, &id, KEY_TYPE).await?;
+    let (current, writer) = find(context, ACTION, &id, KEY_TYPE).await?;
     let TailnetKey { scopes, tags, description, .. } = changes.apply(context, current);
     let body = json!({"keyType": KEY_TYPE, "scopes": scopes, "tags": tags, "description": description});
-    let client: TailnetKey = context.client()?.send(ACTION, V2::updateKey.at([&CURRENT_TAILNET, &id]), &body).await?;
+    let client: TailnetKey = writer.send(ACTION, V2::updateKey.at([&CURRENT_TAILNET, &id]), &body).await?;
     context.show(format!("OAuth client {id} updated"), &client)
 }
 
@@ -192,11 +193,13 @@ pub(super) async fn find<T: DeserializeOwned>(
     action: &'static str,
     id: &str,
     key_type: &str,
-) -> Result<T, Error> {
-    let key: Value = context.client()?.call(action, V2::getKey.at([&CURRENT_TAILNET, &id])).await?;
+) -> Result<(T, Client), Error> {
+    let (key, writer): (Value, _) =
+        context.client()?.read_for_update(action, V2::getKey.at([&CURRENT_TAILNET, &id])).await?;
     let other = match key["keyType"].as_str().unwrap_or_default() {
         found if found == key_type => {
-            return serde_json::from_value(key).map_err(|error| Error::message(format!("{action}: {error}")));
+            let key = serde_json::from_value(key).map_err(|error| Error::message(format!("{action}: {error}")))?;
+            return Ok((key, writer));
         }
         "api" => "an API key: use the apikeys commands",
         "auth" => "an auth key: use the preauthkeys commands",

@@ -87,10 +87,15 @@ async fn purge(context: &mut Context<'_>, targets: &[String]) -> Result<(), Erro
     } else {
         targets.iter().map(describe).collect::<Vec<_>>().join(", ")
     };
+    let mut client = context.client()?;
+    // The answer must not apply to an item that arrives while the prompt is open.
+    if context.can_ask() {
+        client = client.read_for_update::<TrashList>("listing the trash", V1::listTrash).await?.1;
+    }
     context.require_confirmation(&format!("Permanently erase {}?", sanitize(&selection)))?;
     let result = match targets {
-        [] => context.client()?.call("purging", V1::emptyTrash).await?,
-        _ => context.client()?.send("purging", V1::purgeTrash, &json!({ "targets": targets })).await?,
+        [] => client.call("purging", V1::emptyTrash).await?,
+        _ => client.send("purging", V1::purgeTrash, &json!({ "targets": targets })).await?,
     };
     context.show(summary("Erased", &result), &result)
 }

@@ -48,6 +48,7 @@ impl Client {
             path,
             body: None,
             idempotency_key: None,
+            revision: None,
             tailnet,
             timeout: self.timeout,
         };

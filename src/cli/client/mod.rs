@@ -45,6 +45,8 @@ pub(super) struct Client {
     /// The timeout for one server's response.
     timeout: Duration,
     tailnet: Option<HeaderValue>,
+    /// The revision that writes are conditional on.
+    revision: Option<HeaderValue>,
 }
 
 enum Target {
@@ -60,6 +62,7 @@ struct ApiRequest<'a> {
     path: &'a str,
     body: Option<Bytes>,
     idempotency_key: Option<String>,
+    revision: Option<&'a HeaderValue>,
     tailnet: Option<&'a HeaderValue>,
     timeout: Duration,
 }
@@ -75,7 +78,7 @@ impl Client {
     /// Creates a client from the configuration. `roots` is a file of additional trusted root certificates.
     pub(super) fn new(program: &str, socket: PathBuf, cli: &CliConfig, roots: Option<&Path>) -> Result<Self, Error> {
         let connector = Connector::new(program, cli.insecure, roots);
-        let with_target = |target| Self { target, connector, timeout: cli.timeout, tailnet: None };
+        let with_target = |target| Self { target, connector, timeout: cli.timeout, tailnet: None, revision: None };
         if cli.address.is_empty() {
             return Ok(with_target(Target::Socket(socket)));
         }
@@ -117,7 +120,18 @@ impl Client {
 
     /// Calls an operation without a request body.
     pub(super) async fn call<T: DeserializeOwned>(&self, action: &'static str, route: Route) -> Result<T, Error> {
-        parse(action, &self.request(action, route, None).await?)
+        parse(action, &self.request(action, route, None).await?.body)
+    }
+
+    /// Reads a resource, and also returns a client whose writes fail if someone else has changed it since.
+    pub(super) async fn read_for_update<T: DeserializeOwned>(
+        self,
+        action: &'static str,
+        route: Route,
+    ) -> Result<(T, Self), Error> {
+        let reply = self.request(action, route, None).await?;
+        let revision = reply.headers.get(quorumscale_api::REVISION).cloned();
+        Ok((parse(action, &reply.body)?, Self { revision, ..self }))
     }
 
     /// Calls an operation with a JSON body.
@@ -129,11 +143,11 @@ impl Client {
     ) -> Result<T, Error> {
         let body = serde_json::to_vec(body).map_err(|error| Error::message(format!("{action}: {error}")))?;
         private_keys::reject(action, &body)?;
-        parse(action, &self.request(action, route, Some(body.into())).await?)
+        parse(action, &self.request(action, route, Some(body.into())).await?.body)
     }
 
-    /// Returns the body of a successful response.
-    async fn request(&self, action: &'static str, route: Route, body: Option<Bytes>) -> Result<Bytes, Error> {
+    /// Returns a successful response.
+    async fn request(&self, action: &'static str, route: Route, body: Option<Bytes>) -> Result<Response, Error> {
         let (method, path) = (route.method(), &route.uri());
         let is_write = method != Method::GET;
         let idempotency_key = is_write.then(|| hex::encode(rand::random::<[u8; 16]>()));
@@ -143,6 +157,7 @@ impl Client {
             path,
             body,
             idempotency_key,
+            revision: self.revision.as_ref(),
             tailnet: self.tailnet.as_ref(),
             timeout: self.timeout,
         };
@@ -157,7 +172,7 @@ impl Client {
                 false => Error::Api(response),
             });
         }
-        Ok(reply.body)
+        Ok(reply)
     }
 
     async fn send_to_socket(&self, socket: &Path, api_request: &ApiRequest<'_>) -> Result<Response, Error> {
@@ -240,6 +255,9 @@ impl ApiRequest<'_> {
         }
         if let Some(key) = &self.idempotency_key {
             request = request.header("Idempotency-Key", key);
+        }
+        if let Some(revision) = self.revision {
+            request = request.header(quorumscale_api::IF_REVISION, revision);
         }
         if let Some(tailnet) = self.tailnet {
             request = request.header(quorumscale_api::gateway::HEADER, tailnet);

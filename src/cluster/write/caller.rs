@@ -44,6 +44,10 @@ impl Cluster {
         if ctx.origin.is_none() {
             caller.values.0.clear();
         }
-        Envelope { tailnet: self.tailnet(), caller, command }
+        let mut envelope = Envelope { tailnet: self.tailnet(), caller, command };
+        if envelope.caller.seen.is_some() && !self.view().has_current_rules() {
+            quorumscale_state::previous_release::remove_revision(&mut envelope);
+        }
+        envelope
     }
 }

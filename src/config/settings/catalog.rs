@@ -165,7 +165,8 @@ declare! {
     }
     "Policy" for Features, manual("guides/terraform#warn-about-manual-edits") {
         POLICY_MANAGED_EXTERNALLY: Boolean = "policy.managed_externally", Value("false"),
-            "Warns in the console's policy editor that another tool, such as Terraform, manages the policy.",
+            "Declares that another tool, such as Terraform, manages the policy. The console's editor shows a warning, \
+             and commands that edit a part of the policy are refused.",
             label("Managed externally"),
             help("Warns in the editor that another tool, such as Terraform, manages the policy.");
         POLICY_EXTERNAL_LINK: Text = "policy.external_link", Unset,

@@ -108,6 +108,7 @@ use quorumscale_admin::auth::Permission;
 pub use quorumscale_admin::{Options, PolicyMode};
 use rest::operation::{Permitted, Reach, group, within};
 pub use rest::request::{SocketUser, parse_timestamp};
+pub use rest::revision::{IF_REVISION, REVISION};
 pub use routing::{authenticated, router};
 use std::sync::OnceLock;
 use tailnet::dns;

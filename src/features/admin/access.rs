@@ -6,9 +6,11 @@ use crate::mail::{self, console_url};
 use crate::{Options, edit_people};
 use quorumscale_cluster::WriteContext;
 use quorumscale_config::{duration, key};
+use quorumscale_policy::{user_meant_by, user_named};
 use quorumscale_state::people::access::{self, AccessEdit, RequestStatus};
 use quorumscale_state::people::{self, PeopleEdit};
-use quorumscale_state::{Role, State as View, User};
+use quorumscale_state::{Role, State as View, User, UserId};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -16,6 +18,74 @@ pub const MAX_REASON: usize = 200;
 
 /// A user's requests cause at most one email to the admins in this time.
 const EMAIL_INTERVAL: Duration = Duration::from_secs(5 * 60);
+
+/// The longest membership that an admin can grant. `access_requests.max_duration` limits only what users request.
+const MAX_GRANT: Duration = Duration::from_secs(365 * 24 * 60 * 60);
+
+fn parse_duration(text: &str) -> Result<Duration, OperationError> {
+    duration::prometheus(text)
+        .map_err(|_| OperationError::bad_request(format!("{text:?} is not a duration such as 4h")))
+}
+
+/// Makes users members of a group for a duration such as `7d`, without changing the policy.
+pub async fn grant(
+    options: &Options,
+    principal: &Principal,
+    ctx: WriteContext,
+    group: &str,
+    names: &[String],
+    text: &str,
+) -> Result<(), OperationError> {
+    let (group, duration) = (crate::policy::groups::full_name(group), parse_duration(text)?);
+    if duration < Duration::from_secs(1) || duration > MAX_GRANT {
+        return Err(OperationError::bad_request(format!("access cannot last {text}: choose between 1s and 365d")));
+    }
+    let view = options.cluster.linearizable().await?;
+    let by = principal.user(&view);
+    for user in grantees(options, &view, &group, names, by)? {
+        // A key identifies one command, and each user has their own.
+        let idempotency_key = ctx.idempotency_key.as_ref().map(|key| format!("{key} for user {}", user.id));
+        let edit = AccessEdit::Grant { user: user.id, group: group.clone(), duration, by };
+        let action = format!("adding {} to {group}", user.name);
+        submit(options, WriteContext { idempotency_key, ..ctx.clone() }, &action, edit).await?;
+    }
+    Ok(())
+}
+
+/// Returns the users that the names refer to, if all of them can become temporary members.
+fn grantees(
+    options: &Options,
+    view: &Arc<View>,
+    group: &str,
+    names: &[String],
+    by: Option<UserId>,
+) -> Result<Vec<User>, OperationError> {
+    let policy = options.policies.in_force(view);
+    if group.contains('@') || !policy.defines_group(group) {
+        return Err(OperationError::conflict(format!(
+            "{group} cannot have temporary members: choose a group that the policy defines, without @ in its name"
+        )));
+    }
+    let listed: Vec<_> = policy.listed_in(group).filter_map(|it| user_meant_by(view, it)).map(|it| it.id).collect();
+    let mut users = BTreeMap::new();
+    for name in names {
+        let user = user_named(view, name).ok_or_else(|| {
+            OperationError::not_found(format!("no single user is named {name:?}: see \"quorumscale users list\""))
+        })?;
+        let problem = if listed.contains(&user.id) {
+            format!("the policy lists {name:?} in {group}, so the membership would not end: remove that entry first")
+        } else if user.is_disabled() {
+            format!("{name:?} is disabled: enable the user first")
+        } else if by == Some(user.id) {
+            format!("you cannot add yourself to {group} temporarily: ask another admin")
+        } else {
+            users.insert(user.id, user.clone());
+            continue;
+        };
+        return Err(OperationError::conflict(problem));
+    }
+    Ok(users.into_values().collect())
+}
 
 /// Requests membership in a group for a duration such as `4h`, and notifies the admins.
 pub async fn request(
@@ -26,8 +96,7 @@ pub async fn request(
     reason: String,
     text: &str,
 ) -> Result<(), OperationError> {
-    let duration = duration::prometheus(text)
-        .map_err(|_| OperationError::bad_request(format!("{text:?} is not a duration such as 4h")))?;
+    let duration = parse_duration(text)?;
     if reason.trim().is_empty() || reason.chars().count() > MAX_REASON {
         return Err(OperationError::bad_request(format!("give a reason of 1 to {MAX_REASON} characters")));
     }

@@ -214,6 +214,7 @@ fn kind_of(refused: &Refused) -> ErrorKind {
     match refused {
         // The name is well-formed but reserved.
         Refused::InvalidUserName { name, .. } if *name == tagged_devices().name => ErrorKind::Conflict,
+        Refused::Conflict(quorumscale_state::Conflict::Changed(_)) => ErrorKind::PreconditionFailed,
         Refused::UserNotFound
         | Refused::AuthKeyNotFound
         | Refused::ApiKeyNotFound

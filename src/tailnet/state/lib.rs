@@ -57,6 +57,7 @@ mod refusal;
 mod replica;
 pub mod restoration;
 pub mod retired_relays;
+pub mod revision;
 mod service;
 pub mod setting_names;
 pub mod setting_references;

@@ -9,7 +9,9 @@ use crate::command::encoding::Form;
 use crate::credential::console;
 use crate::index::Indexes;
 use crate::people::PeopleEdit;
+use crate::people::access::AccessEdit;
 use crate::people::assets::AssetId;
+use crate::revision::{Resource, Seen};
 use crate::sharing::ShareEdit;
 use crate::table::{ApiKeyOwners, AuthKeyCreators, Table};
 use crate::{
@@ -62,12 +64,24 @@ pub fn understands(command: &Command) -> bool {
 fn is_new_for_people(command: &Command) -> bool {
     match command {
         Command::People(edit) | Command::Salted { edit, .. } => {
-            matches!(edit, PeopleEdit::Adopt(_) | PeopleEdit::AssignRole { .. })
+            matches!(
+                edit,
+                PeopleEdit::Adopt(_) | PeopleEdit::AssignRole { .. } | PeopleEdit::Access(AccessEdit::Grant { .. })
+            )
         }
         Command::EditWebhooks {
             edit: WebhookEdit::Create { subscriptions, .. } | WebhookEdit::Subscribe { subscriptions, .. },
         } => subscriptions.iter().any(|name| name.as_str() == AlertKind::CredentialSuspended.name()),
         _ => false,
+    }
+}
+
+/// Removes the revision from a conditional write, because the previous release can only check the policy's.
+pub fn remove_revision(envelope: &mut crate::Envelope) {
+    if let Some(Seen { resource: Resource::Policy, revision }) = envelope.caller.seen.take()
+        && let Command::PutPolicy { expected_version, .. } = &mut envelope.command
+    {
+        *expected_version = revision.parse().ok();
     }
 }
 

@@ -33,6 +33,8 @@ pub enum Conflict {
     Settings(#[from] setting_rules::Violation),
     #[error("this change (log entry {0}) hit a bug and was skipped: report it, and don't repeat it")]
     Skipped(u64),
+    #[error("someone else changed {0} in the meantime, so nothing was saved: check the current state, and try again")]
+    Changed(String),
     /// A conflict as formats before 13 store it.
     #[error("{0}")]
     #[serde(untagged)]

@@ -1,5 +1,6 @@
 //! Tests the Access policy page. The steps in the submodules share clusters and browsers, which are slow to start.
 
+mod concurrent;
 mod diagram;
 mod editor;
 mod insertion;

@@ -61,6 +61,10 @@ pub(super) fn proposals(state: &State) -> Vec<Proposal> {
         Envelope {
             caller: Caller {
                 values: AuditValues::of("stage", "done").with("time", Time(1)),
+                seen: Some(quorumscale_state::revision::Seen {
+                    resource: quorumscale_state::revision::Resource::Policy,
+                    revision: "1".into(),
+                }),
                 ..AuditAuthor::Provider.into()
             },
             ..note.into()

@@ -38,12 +38,13 @@ pub(super) fn edits(state: &State) -> Vec<PeopleEdit> {
     vec![
         PeopleEdit::Access(AccessEdit::Request { user, group: "group:oncall".into(), reason: text(), duration }),
         PeopleEdit::Access(AccessEdit::Approve { id: state.index() + 1, by: None }),
+        PeopleEdit::Access(AccessEdit::Grant { user, group: "group:support".into(), duration, by: None }),
         PeopleEdit::Directory(DirectoryEdit::Connect("example.com".into(), directory)),
         provision(Provision::PutUser(
             revision(),
             Profile { display_name: text(), email: String::new(), is_active: true },
         )),
-        provision(Provision::PutGroup(revision(), [state.index() + 4].into())),
+        provision(Provision::PutGroup(revision(), [state.index() + 5].into())),
         PeopleEdit::Invite(InviteEdit::Create { inviter: None, invites: vec![invite] }),
         PeopleEdit::Account(AccountEdit::Create { invite: text(), methods, session }.into()),
         PeopleEdit::CountAttempt(vec![Bucket::new(BucketKind::Name, [1; 32])]),

@@ -24,6 +24,10 @@ use std::sync::Arc;
 pub(crate) fn operations() -> Vec<Operation> {
     vec![
         operation!(V1::listAccessRequests, get, "/access", "Lists open access requests and unapproved users", list),
+        operation!(V1::grantAccess, post, "/access", "Adds users to a group for a limited time", grant)
+            .audits(&["access.approve"])
+            .description("The policy is not changed. A user's earlier temporary membership in the group is replaced.")
+            .errors(&[404, 409]),
         operation!(
             V1::approveAccessRequest,
             post,
@@ -106,6 +110,18 @@ struct NewRequest {
     duration: String,
 }
 
+#[derive(Deserialize, JsonSchema)]
+struct NewMembership {
+    /// A group that the policy defines.
+    group: String,
+    /// Names or email addresses.
+    #[schemars(length(min = 1, max = 100))]
+    users: Vec<String>,
+    /// How long the membership lasts, such as `7d`.
+    #[schemars(with = "quorumscale_admin::formats::Duration", length(min = 1))]
+    duration: String,
+}
+
 /// Returns the number of access requests and users that are waiting for an admin.
 pub(crate) fn pending_count(view: &View) -> usize {
     access::requests(view).filter(|(_, request)| request.status == RequestStatus::Pending).count()
@@ -172,6 +188,16 @@ async fn create(
     Body(NewRequest { group, reason, duration: text }): Body<NewRequest>,
 ) -> Result<Json<Empty>, OperationError> {
     requests::request(&options, &me, ctx, group, reason, &text).await?;
+    Ok(Json(Empty {}))
+}
+
+async fn grant(
+    State(options): State<Arc<Options>>,
+    principal: Principal,
+    ctx: WriteContext,
+    Body(NewMembership { group, users, duration: text }): Body<NewMembership>,
+) -> Result<Json<Empty>, OperationError> {
+    requests::grant(&options, &principal, ctx, &group, &users, &text).await?;
     Ok(Json(Empty {}))
 }
 

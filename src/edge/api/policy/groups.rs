@@ -9,9 +9,9 @@ use crate::rest::request::ReadState;
 use crate::route::operation;
 use crate::types::Empty;
 use axum::extract::{Path, State};
-use quorumscale_admin::auth::Permission;
+use quorumscale_admin::auth::{Permission, Principal};
 use quorumscale_admin::error::OperationError;
-use quorumscale_admin::policy::groups::{self, GroupChange, Groups};
+use quorumscale_admin::policy::groups::{self, GroupChange, GroupChanged, Groups};
 use quorumscale_cluster::WriteContext;
 use std::sync::Arc;
 
@@ -26,7 +26,7 @@ pub fn operations() -> Vec<Operation> {
             "Creates a group in the policy, or changes its members",
             change
         )
-        .audits(&["policy.set"])
+        .audits(&["policy.set", "access.revoke"])
         .errors(&[409, 412]),
         operation!(V1::deleteGroup, delete, "/groups/{name}", "Deletes a group from the policy", delete)
             .audits(&["policy.set"])
@@ -40,21 +40,23 @@ async fn list(State(options): State<Arc<Options>>, ReadState(view): ReadState) -
 
 async fn change(
     State(options): State<Arc<Options>>,
+    principal: Principal,
     ctx: WriteContext,
     Path(name): Path<String>,
     Body(change): Body<GroupChange>,
-) -> Result<Json<Empty>, OperationError> {
+) -> Result<Json<GroupChanged>, OperationError> {
     check_length(&name)?;
-    groups::edit(&options, ctx, &name, Some(change)).await.map(|()| Json(Empty {}))
+    groups::edit(&options, &principal, ctx, &name, Some(change)).await.map(Json)
 }
 
 async fn delete(
     State(options): State<Arc<Options>>,
+    principal: Principal,
     ctx: WriteContext,
     Path(name): Path<String>,
 ) -> Result<Json<Empty>, OperationError> {
     check_length(&name)?;
-    groups::edit(&options, ctx, &name, None).await.map(|()| Json(Empty {}))
+    groups::edit(&options, &principal, ctx, &name, None).await.map(|_| Json(Empty {}))
 }
 
 /// Enforces the limit of a path parameter, because the policy has none for a group's name.

@@ -8,5 +8,6 @@ pub mod problem;
 pub mod query;
 pub mod render;
 pub mod request;
+pub mod revision;
 pub mod schema;
 pub mod shared;

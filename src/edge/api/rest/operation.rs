@@ -9,6 +9,7 @@ use crate::auth::request_limits;
 use crate::openapi::{Describe, Draft};
 use crate::rest::json::Json;
 use crate::rest::problem::ApiError;
+use crate::rest::revision;
 use axum::extract::{Extension, FromRequest, FromRequestParts, Request};
 use axum::http::Method;
 use axum::http::request::Parts;
@@ -205,12 +206,17 @@ impl Operation {
 
     /// Returns the route. Erasing the handler's type keeps axum's services from being compiled for each one.
     pub fn into_route(self) -> MethodRouter {
-        let Self { reach, method_filter, handler, .. } = self;
+        let Self { id, reach, method_filter, handler, .. } = self;
         on(method_filter, move |Extension(options): Extension<Arc<Options>>, request: Request| async move {
             reach.check(&options).map_err(ApiError)?;
-            let (parts, body) = request.into_parts();
-            let response = handler(Box::new(Call { parts, body, tailnet: Tailnet(options) })).await;
-            Ok::<_, ApiError>(response.unwrap_or_else(|rejection| *rejection))
+            let ((mut parts, body), mut tailnet) = (request.into_parts(), Tailnet(options));
+            let read = revision::prepare(id, &mut parts, &mut tailnet).await?;
+            let response = handler(Box::new(Call { parts, body, tailnet })).await;
+            let mut response = response.unwrap_or_else(|rejection| *rejection);
+            if let Some(read) = read.filter(|_| response.status().is_success()) {
+                response.headers_mut().insert(revision::REVISION, read);
+            }
+            Ok::<_, ApiError>(response)
         })
     }
 

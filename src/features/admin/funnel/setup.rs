@@ -3,17 +3,18 @@
 use super::attribute;
 use crate::Options;
 use crate::error::OperationError;
-use crate::policy::refuse_in_file_mode;
 use crate::policy::validation::{refused, validate_for_write};
+use crate::policy::{reapplying, refuse_if_external, save_edit};
 use crate::settings::{BASE_DOMAIN, refusal};
 use quorumscale_cluster::WriteContext;
 use quorumscale_dns::Certificates;
 use quorumscale_settings::Changes;
-use quorumscale_state::{Command, DnsName, State as View};
+use quorumscale_state::{DnsName, State as View};
 use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::json;
-use std::sync::Arc;
+
+const GRANTING: &str = "adding the funnel attribute to the policy";
 
 /// The requirements to set up. Omitted fields leave the current configuration as it is.
 #[derive(Default, PartialEq, Deserialize, JsonSchema)]
@@ -39,17 +40,14 @@ impl Setup {
         let view = options.cluster.linearizable().await?;
         let changes = self.settings(options, &view)?;
         options.settings.validate(&view, &changes).map_err(refusal)?;
-        let policy = self.policy(options, &view).await?;
+        if let Some(text) = self.policy(options, &view)? {
+            validate_for_write(options, view.clone(), text).await?.map_err(|error| refused(GRANTING, &error))?;
+        }
 
         // Repeating these steps has no effect, so the idempotency key is left for the command that follows them.
         let ctx = WriteContext { idempotency_key: None, ..ctx.clone() };
         let mut notes = options.settings.change(&ctx, &changes).await.map_err(refusal)?;
-        if let Some(text) = policy {
-            let expected_version = Some(view.policy_version());
-            let command = Command::PutPolicy { text, author: ctx.author(), expected_version, restores: None };
-            let written = options.cluster.submit(ctx, command).await;
-            written.map_err(|error| OperationError::write("adding the funnel attribute to the policy", error))?;
-        }
+        reapplying(|| self.grant(options, &ctx)).await?;
         notes.extend(self.sets_up_dns().then(|| delegation_step(options)).flatten());
         Ok(notes)
     }
@@ -97,15 +95,19 @@ impl Setup {
         }
     }
 
-    /// Returns the validated text of the new policy, if it has to change.
-    async fn policy(&self, options: &Options, view: &Arc<View>) -> Result<Option<String>, OperationError> {
+    /// Returns the text of the new policy, if it has to change.
+    fn policy(&self, options: &Options, view: &View) -> Result<Option<String>, OperationError> {
         let Some(text) = attribute::grant(view.policy().map_or("", |policy| &policy.text), &self.allow)? else {
             return Ok(None);
         };
-        refuse_in_file_mode(options)?;
-        let validated = validate_for_write(options, view.clone(), text.clone()).await?;
-        validated.map_err(|error| refused("adding the funnel attribute to the policy", &error))?;
+        refuse_if_external(options, view, "add the funnel attribute to nodeAttrs in its source")?;
         Ok(Some(text))
+    }
+
+    async fn grant(&self, options: &Options, ctx: &WriteContext) -> Result<(), OperationError> {
+        let view = options.cluster.linearizable().await?;
+        let Some(text) = self.policy(options, &view)? else { return Ok(()) };
+        save_edit(options, ctx.clone(), GRANTING, view.policy_version(), text).await
     }
 }
 

@@ -1,17 +1,18 @@
 //! Lists groups, and edits those in the policy without disturbing its comments.
 
-use super::replacement;
 use super::retry::first_attempt;
-use super::validation::refused;
 use super::workers::WRITES;
+use super::{reapplying, refuse_if_external, replacement, save_edit};
 use crate::Options;
+use crate::auth::Principal;
 use crate::error::OperationError;
 use jsonc_parser::cst::{CstArray, CstRootNode};
 use quorumscale_cluster::WriteContext;
 use quorumscale_config::key;
 use quorumscale_policy::{user_meant_by, user_named};
+use quorumscale_state::people::access::RequestStatus;
 use quorumscale_state::people::{access, directory};
-use quorumscale_state::{State as View, User, policy_names};
+use quorumscale_state::{State as View, Time, User, policy_names};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -34,13 +35,39 @@ pub struct Group {
 }
 
 /// Users are given by name or email address.
-#[derive(Default, Deserialize, JsonSchema, Serialize)]
+#[derive(Clone, Default, Deserialize, JsonSchema, Serialize)]
 #[serde(default)]
 pub struct GroupChange {
     /// Whether the group is new.
     pub create: bool,
     pub add: Vec<String>,
+    /// Also ends the users' temporary memberships.
     pub remove: Vec<String>,
+}
+
+/// The users whose membership changed, as the request names them.
+#[derive(Default, Deserialize, JsonSchema, Serialize)]
+pub struct GroupChanged {
+    /// The users that the policy did not list before.
+    pub added: Vec<String>,
+    /// The users that the policy no longer lists.
+    pub removed: Vec<String>,
+    /// The users whose temporary membership was ended.
+    pub ended: Vec<String>,
+}
+
+/// The writes that a change still needs.
+struct Plan {
+    /// The new policy, if it has to be saved.
+    text: Option<String>,
+    /// The access requests to close.
+    requests: BTreeSet<u64>,
+    changed: GroupChanged,
+}
+
+/// Returns a group's name with its prefix.
+pub fn full_name(name: &str) -> String {
+    format!("group:{}", name.trim_start_matches("group:"))
 }
 
 pub fn all(options: &Options, view: &View) -> Groups {
@@ -70,34 +97,98 @@ fn provisioned(view: &View) -> impl Iterator<Item = String> {
 /// Changes a group, or deletes it if `change` is `None`.
 pub async fn edit(
     options: &Options,
+    principal: &Principal,
     ctx: WriteContext,
     name: &str,
     change: Option<GroupChange>,
-) -> Result<(), OperationError> {
-    let (name, view) = (format!("group:{}", name.trim_start_matches("group:")), options.cluster.linearizable().await?);
-    let permitted = if change.is_none() { check_deletion(options, &view, &name) } else { Ok(()) };
-    let (version, action) = (
-        view.policy_version(),
-        if change.is_some() {
-            format!("changing {name}")
-        } else {
-            format!("deleting {name}, which the policy must no longer use")
-        },
-    );
-    let request = ctx.clone();
-    let decide = WRITES.run(options, view, move |view, _| {
-        let first = first_attempt(&format!("changing {name}"), &request, view, |attempt| {
-            let text = rewrite(view, attempt.before, &name, change.as_ref()).ok()?;
-            Some(replacement(&request, text, attempt.before, None))
-        });
-        match first? {
-            Some(_) => Ok(None),
-            None => permitted.and_then(|()| rewrite(view, version, &name, change.as_ref())).map(Some),
+) -> Result<GroupChanged, OperationError> {
+    let name = full_name(name);
+    let Plan { text, requests, changed } = reapplying(|| edit_policy(options, &ctx, &name, change.as_ref())).await?;
+    // A key identifies one command, so only the first one has it.
+    let mut key = ctx.idempotency_key.clone().filter(|_| text.is_none());
+    for id in requests {
+        crate::access::close(options, principal, WriteContext { idempotency_key: key.take(), ..ctx.clone() }, id)
+            .await?;
+    }
+    Ok(changed)
+}
+
+/// Plans a change, and saves the part of it that is in the policy.
+async fn edit_policy(
+    options: &Options,
+    ctx: &WriteContext,
+    name: &str,
+    change: Option<&GroupChange>,
+) -> Result<Plan, OperationError> {
+    let view = options.cluster.linearizable().await?;
+    let (action, permitted) = match change {
+        Some(_) => (format!("changing {name}"), Ok(())),
+        None => (format!("deleting {name}, which the policy must no longer use"), check_deletion(options, &view, name)),
+    };
+    let remedy = match change {
+        Some(change) if !change.create && change.remove.is_empty() => {
+            "edit its source, or add a temporary member with \"quorumscale groups add-members --for 7d\""
         }
+        _ => "edit its source",
+    };
+    let editable = refuse_if_external(options, &view, remedy);
+    let (version, request, name, change) = (view.policy_version(), ctx.clone(), name.to_owned(), change.cloned());
+    let decide = WRITES.run(options, view, move |view, _| -> Result<(Plan, bool), OperationError> {
+        let change = change.as_ref();
+        let first = first_attempt(&format!("changing {name}"), &request, view, |attempt| {
+            let (text, _) = rewrite(view, attempt.before, &name, change).ok()?;
+            Some(replacement(&request, text, attempt.before, None))
+        })?;
+        if let Some(attempt) = first {
+            // A retry must not end a membership that was granted after the first attempt.
+            let saved = view.policy_of_version(attempt.after).map(|policy| policy.updated);
+            return Ok((plan(view, attempt.before, &name, change, saved)?, true));
+        }
+        permitted?;
+        let plan = plan(view, version, &name, change, None)?;
+        let GroupChanged { removed, ended, .. } = &plan.changed;
+        let mut leaving = change.into_iter().flat_map(|change| &change.remove);
+        if let Some(text) = leaving.find(|text| !removed.contains(text) && !ended.contains(text)) {
+            let entry = user_named(view, text).and_then(|user| entry_for(view, user)).unwrap_or_else(|| text.clone());
+            return Err(OperationError::conflict(format!(
+                "{name} does not list {entry:?}, who is not a temporary member either: see \"quorumscale groups list\""
+            )));
+        }
+        Ok((plan, false))
     });
-    let Some(text) = decide.await?? else { return Ok(()) };
-    let saved = super::set(options, ctx, text, Some(&|view: &View| view.policy_version() == version)).await?;
-    saved.map(drop).map_err(|error| refused(&action, &error))
+    let (plan, is_saved) = decide.await??;
+    if let Some(text) = plan.text.clone().filter(|_| !is_saved) {
+        editable?;
+        save_edit(options, ctx.clone(), &action, version, text).await?;
+    }
+    Ok(plan)
+}
+
+/// Plans a change to a policy version. Temporary memberships that began after `cutoff` are kept.
+fn plan(
+    view: &View,
+    version: u64,
+    name: &str,
+    change: Option<&GroupChange>,
+    cutoff: Option<Time>,
+) -> Result<Plan, OperationError> {
+    let (text, mut changed) = rewrite(view, version, name, change)?;
+    let is_due = |request: &access::AccessRequest| match request.status {
+        RequestStatus::Active { until } => cutoff.is_none_or(|cutoff| until <= cutoff + request.duration),
+        _ => false,
+    };
+    let temporary: Vec<_> = access::requests(view).filter(|(_, it)| it.group == name && is_due(it)).collect();
+    let mut requests = BTreeSet::new();
+    for named in change.into_iter().flat_map(|change| &change.remove) {
+        let id = user_named(view, named).map(|user| user.id);
+        let own: Vec<_> = temporary.iter().filter(|(user, _)| Some(user.id) == id).map(|(_, it)| it.id).collect();
+        if !own.is_empty() {
+            changed.ended.push(named.clone());
+        }
+        requests.extend(own);
+    }
+    let edits_policy = !changed.removed.is_empty() || change.is_none_or(|it| it.create || !it.add.is_empty());
+    Ok(Plan { text: edits_policy.then_some(text), requests, changed })
 }
 
 fn check_deletion(options: &Options, view: &View, name: &str) -> Result<(), OperationError> {
@@ -117,7 +208,12 @@ fn check_deletion(options: &Options, view: &View, name: &str) -> Result<(), Oper
 }
 
 /// Returns the text of a policy version with the group changed.
-fn rewrite(view: &View, version: u64, name: &str, change: Option<&GroupChange>) -> Result<String, OperationError> {
+fn rewrite(
+    view: &View,
+    version: u64,
+    name: &str,
+    change: Option<&GroupChange>,
+) -> Result<(String, GroupChanged), OperationError> {
     let text = view.policy_of_version(version).map_or("", |policy| &policy.text);
     let root = CstRootNode::parse(&quorumscale_util::hujson::normalize(text), &Default::default());
     let root = root.map_err(|_| OperationError::conflict("cannot edit this policy: change its groups in the text"))?;
@@ -126,6 +222,7 @@ fn rewrite(view: &View, version: u64, name: &str, change: Option<&GroupChange>) 
     let groups =
         sections.object_value_or_set(&names.find(|it| it.eq_ignore_ascii_case("groups")).unwrap_or("groups".into()));
     let creates = change.is_some_and(|change| change.create);
+    let mut changed = GroupChanged::default();
     match (groups.get(name), change) {
         (None, _)
             if provisioned(view).any(|it| it == name)
@@ -138,7 +235,7 @@ fn rewrite(view: &View, version: u64, name: &str, change: Option<&GroupChange>) 
         }
         (Some(group), None) => group.remove(),
         (group, Some(change)) if creates || group.is_some() => {
-            change.apply(view, name, &groups.array_value_or_set(name))?
+            changed = change.apply(view, &groups.array_value_or_set(name))?;
         }
         _ => return Err(OperationError::not_found(format!("there is no {name}: see \"quorumscale groups list\""))),
     }
@@ -147,7 +244,7 @@ fn rewrite(view: &View, version: u64, name: &str, change: Option<&GroupChange>) 
     while changes_meanings(view, &text) {
         text.push('\n');
     }
-    Ok(text)
+    Ok((text, changed))
 }
 
 fn changes_meanings(view: &View, text: &str) -> bool {
@@ -157,7 +254,7 @@ fn changes_meanings(view: &View, text: &str) -> bool {
 }
 
 impl GroupChange {
-    fn apply(&self, view: &View, group: &str, list: &CstArray) -> Result<(), OperationError> {
+    fn apply(&self, view: &View, list: &CstArray) -> Result<GroupChanged, OperationError> {
         // One user can be listed under several names.
         let member = |user: Option<&User>, text: &str| user.map_or(text.into(), |user| format!("ID {}", user.id));
         let entries: Vec<_> = list
@@ -167,18 +264,15 @@ impl GroupChange {
             .collect();
         let mut listed: BTreeSet<String> =
             entries.iter().map(|(text, _)| member(user_meant_by(view, text), text)).collect();
-        let mut removed = BTreeSet::new();
+        let (mut removed, mut changed) = (BTreeSet::new(), GroupChanged::default());
         for text in &self.remove {
             // An entry that is given as the policy spells it can mean someone other than the name's holder.
             let is_entry = entries.iter().any(|(entry, _)| entry == text);
             let user = if is_entry { user_meant_by(view, text) } else { user_named(view, text) };
-            if !listed.contains(&member(user, text)) {
-                let entry = user.and_then(|user| entry_for(view, user)).unwrap_or_else(|| text.clone());
-                return Err(OperationError::conflict(format!(
-                    "{group} does not list {entry:?}: see \"quorumscale groups list\", or \"access list\" for temporary members"
-                )));
+            if listed.contains(&member(user, text)) {
+                removed.insert(member(user, text));
+                changed.removed.push(text.clone());
             }
-            removed.insert(member(user, text));
         }
         for (text, element) in entries {
             let entry = member(user_meant_by(view, &text), &text);
@@ -203,9 +297,10 @@ impl GroupChange {
             };
             if listed.insert(member(user, text)) {
                 list.append(entry.into());
+                changed.added.push(text.clone());
             }
         }
-        Ok(())
+        Ok(changed)
     }
 }
 

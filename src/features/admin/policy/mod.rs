@@ -12,6 +12,7 @@ use crate::policy::validation::{refused, validate_for_write};
 use crate::{Options, PolicyMode};
 use quorumscale_cluster::WriteContext;
 use quorumscale_cluster::WriteError;
+use quorumscale_config::key;
 use quorumscale_policy::{Diagnostic, PolicyError};
 use quorumscale_state::{Command, Done, PolicyText, Refused, State as View};
 use quorumscale_util::text_file;
@@ -56,6 +57,48 @@ pub async fn set(
         Err(WriteError::Refused(Refused::Stale)) => Err(changed()),
         Err(error) => Err(OperationError::write(SETTING, error)),
     }
+}
+
+/// Saves an edit of version `base`. Fails with [`ErrorKind::PreconditionFailed`] if another version is active.
+pub(crate) async fn save_edit(
+    options: &Options,
+    ctx: WriteContext,
+    action: &str,
+    base: u64,
+    text: String,
+) -> Result<(), OperationError> {
+    let saved = set(options, ctx, text, Some(&|view: &View| view.policy_version() == base)).await?;
+    saved.map(drop).map_err(|error| refused(action, &error))
+}
+
+/// Runs an edit that ends with [`save_edit`], and repeats it on the newer policy if someone else saved first.
+pub(crate) async fn reapplying<T, F: Future<Output = Result<T, OperationError>>>(
+    edit: impl Fn() -> F,
+) -> Result<T, OperationError> {
+    const MAX_ATTEMPTS: usize = 10;
+    for _ in 0..MAX_ATTEMPTS {
+        match edit().await {
+            Err(error) if error.kind() == ErrorKind::PreconditionFailed => {}
+            result => return result,
+        }
+    }
+    Err(OperationError::new(
+        ErrorKind::PreconditionFailed,
+        "the policy keeps changing, so nothing was saved: try again",
+    ))
+}
+
+/// Refuses to edit a policy whose source is elsewhere, because its next deployment would undo the edit. `remedy`
+/// completes the sentence.
+pub(crate) fn refuse_if_external(options: &Options, view: &View, remedy: &str) -> Result<(), OperationError> {
+    refuse_in_file_mode(options)?;
+    if !options.settings.get(view, key::POLICY_MANAGED_EXTERNALLY) {
+        return Ok(());
+    }
+    Err(OperationError::conflict(format!(
+        "the policy is managed externally (policy.managed_externally), so its next deployment would undo this change: \
+         {remedy}"
+    )))
 }
 
 /// Restores an earlier version, and returns the number of the new version.

@@ -116,7 +116,7 @@ pub(crate) fn run_request(txn: &mut Transaction, proposal: &Proposal) -> Outcome
         if member.is_some_and(|member| !command::rules::of(command, txn).members.includes(member)) {
             return Err(NodeConflict::NotOwnResource.into());
         }
-        run_with_effects(txn, origin, proposal.time, command)
+        crate::revision::guard(txn, caller.seen.as_ref(), |txn| run_with_effects(txn, origin, proposal.time, command))
     };
     match proposal.idempotency_key.as_ref().filter(|_| !command.is_observation()) {
         Some(key) => dedupe::apply_with_idempotency_key(txn, key, dedupe::fingerprint(command), run),

@@ -1,6 +1,7 @@
 //! Stores an [`Envelope`] in the form that every release reads: its tailnet and caller are wrappers around the command,
 //! and are left out when they have their default values.
 
+use crate::revision::Seen;
 use crate::{AuditValues, Caller, Command, Credential, Envelope, OperatorAccess, Proposal, TailnetId, people, table};
 use serde::de::value::{EnumAccessDeserializer, StrDeserializer};
 use serde::de::{DeserializeSeed, EnumAccess, Error, Visitor};
@@ -130,6 +131,7 @@ enum Wrapper<Inner, Edit> {
     WithOwnedTags { policy_version: u64, command: Inner },
     WithProviders { providers: Vec<people::addresses::Provider>, command: Inner },
     WithValues { values: AuditValues, command: Inner },
+    IfUnchanged { seen: Seen, command: Inner },
     Edit { credential: Option<Credential>, edit: Edit },
 }
 
@@ -152,7 +154,7 @@ enum Local<'a> {
 
 impl Serialize for Envelope {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let Caller { credential, operator, owns_tags_at, providers, values } = self.caller.clone();
+        let Caller { credential, operator, owns_tags_at, providers, values, seen } = self.caller.clone();
         let command = &self.command;
         let local = match (command.form(), credential, owns_tags_at) {
             (Form::Bare, None, None) => Local::Core(command),
@@ -170,6 +172,10 @@ impl Serialize for Envelope {
         let local = match values.0.is_empty() {
             true => local,
             false => Local::Nested(Wrapper::WithValues { values, command: local }.into()),
+        };
+        let local = match seen {
+            None => local,
+            Some(seen) => Local::Nested(Wrapper::IfUnchanged { seen, command: local }.into()),
         };
         let command = match local {
             _ if self.tailnet.is_default() => return local.serialize(serializer),
@@ -219,6 +225,9 @@ impl<'de> Visitor<'de> for ByName {
             }
             Wrapper::WithValues { values, command } => {
                 Envelope { caller: Caller { values, ..command.caller }, ..command }
+            }
+            Wrapper::IfUnchanged { seen, command } => {
+                Envelope { caller: Caller { seen: Some(seen), ..command.caller }, ..command }
             }
             Wrapper::Edit { credential, edit } => {
                 Envelope { caller: Caller { credential, ..Caller::default() }, ..edit.into() }

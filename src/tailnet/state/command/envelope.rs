@@ -1,5 +1,6 @@
 //! The unit of the log: a command, the tailnet that it applies to, and its caller.
 
+use crate::revision::Seen;
 use crate::{AuditAuthor, AuditValues, Command, Credential, TailnetId, people};
 
 /// A command with everything that decides whether it may be applied.
@@ -25,6 +26,8 @@ pub struct Caller {
     pub providers: Vec<people::addresses::Provider>,
     /// The values for the audit entry that the command itself doesn't have.
     pub values: AuditValues,
+    /// The revision that the caller read, for a conditional write.
+    pub seen: Option<Seen>,
 }
 
 /// The access of a cluster operator, who is an admin of the default tailnet.

@@ -299,7 +299,7 @@ fn of_people(edit: &PeopleEdit, state: &State) -> Rules {
         }
         Invite(InviteEdit::Create { invites, .. }) if invites.iter().all(|it| it.resets) => tailnet(Revocation),
         Invite(InviteEdit::Create { .. } | InviteEdit::Email(_))
-        | Access(AccessEdit::Approve { .. })
+        | Access(AccessEdit::Approve { .. } | AccessEdit::Grant { .. })
         | MoveProvider(_)
         | Rename { .. }
         | Merge { .. } => tailnet(Deferrable),

@@ -58,6 +58,13 @@ pub enum AccessEdit {
         user: UserId,
         end: Option<Time>,
     },
+    /// Starts a membership without a request. It replaces the user's open requests for the group.
+    Grant {
+        user: UserId,
+        group: String,
+        duration: Duration,
+        by: Option<UserId>,
+    },
 }
 
 impl AccessRequest {
@@ -92,8 +99,25 @@ impl AccessEdit {
             Self::Approve { id, by } => approve(txn, id, by),
             Self::Close { id, by } => close(txn, id, by),
             Self::SetEndDate { user, end } => end_date::set(txn, user, end),
+            Self::Grant { user, ref group, duration, by } => grant(txn, user, group, duration, by),
         }
     }
+}
+
+fn grant(
+    txn: &mut Transaction,
+    user: UserId,
+    group: &str,
+    duration: Duration,
+    by: Option<UserId>,
+) -> Result<Edited, Refused> {
+    for open in person(txn, user).requests.iter().filter(|it| it.group == group && it.end().is_some()) {
+        set_status(txn, user, open.id, RequestStatus::Ended);
+    }
+    let (id, created) = (txn.new_id(|id| request(txn, id).is_ok()), txn.now());
+    let (group, reason, status) = (group.to_owned(), "Added by an admin".to_owned(), RequestStatus::Pending);
+    add(txn, user, AccessRequest { id, group, reason, duration, created, status })?;
+    approve(txn, id, by)
 }
 
 fn approve(txn: &mut Transaction, id: u64, by: Option<UserId>) -> Result<Edited, Refused> {

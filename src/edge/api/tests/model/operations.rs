@@ -37,7 +37,7 @@ const V1: &Rules = &[
         removeNameservers setBaseDomain changeSettings"),
     (Admin, "", "setFunnelDomain deleteFunnelDomain \
         previewShare \
-        enableHttps disableHttps listEmails adoptCredential \
+        enableHttps disableHttps listEmails adoptCredential grantAccess \
         listUserInvites inviteUser revokeUserInvite approveAccessRequest closeAccessRequest offboardUser \
         mergeUser moveProvider previewSettings revokeApiKeyChain setUserEndDate connectScim disconnectScim \
         restoreTrash purgeTrash emptyTrash createShare acceptShare endShare \

@@ -80,15 +80,28 @@ function hasPrivateKey(value) {
  * @returns {Promise<ResponseBody<Method, Path>>}
  */
 export async function request(method, path, body, headers = tailnetHeader()) {
+  return (await exchange(method, path, body, headers)).data;
+}
+
+/**
+ * Works like `request`, and also returns the response's headers.
+ * @param {string} method
+ * @param {string} path
+ * @param {unknown} body
+ * @param {Record<string, string>} headers
+ */
+export async function exchange(method, path, body, headers) {
   if (hasPrivateKey(body)) throw new ApiError(400, "The input contains a private key, so it was not sent.");
   if (body !== undefined) headers["Content-Type"] = "application/json";
   if (method !== "GET") headers["Idempotency-Key"] = idempotencyKey();
   for (let attempt = 1; ; attempt += 1) {
     const isSameSession = trackSession();
     try {
-      return (
-        await send(path, { method, headers, body: body === undefined ? undefined : JSON.stringify(body) }, TIMEOUT)
-      ).data;
+      return await send(
+        path,
+        { method, headers, body: body === undefined ? undefined : JSON.stringify(body) },
+        TIMEOUT,
+      );
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;
       if (error.status === 401 && isSameSession()) document.dispatchEvent(new CustomEvent("signed-out"));

@@ -1,6 +1,7 @@
 // The dialogs that start, edit and stop the log stream.
 
 import { request } from "../../core/api.js";
+import { checkUnchanged, update } from "../../core/update.js";
 import { confirm } from "../../ui/dialog.js";
 import { form } from "../../ui/form.js";
 import { notify } from "../../ui/toast.js";
@@ -39,7 +40,15 @@ export function editStream(config) {
   ];
   return form("Stream the audit log", fields, "Save", async ({ endpoint, uploadPeriodMinutes, ...values }) => {
     const bucket = values.destinationType === "s3" && { url: endpoint, s3AuthenticationType: "accesskey" };
-    await request("PUT", STREAM, { ...values, ...bucket, uploadPeriodMinutes: Number(uploadPeriodMinutes) });
+    const body = { ...values, ...bucket, uploadPeriodMinutes: Number(uploadPeriodMinutes) };
+    await update(
+      STREAM,
+      (current, headers) => {
+        checkUnchanged("the log stream", config, current);
+        return request("PUT", STREAM, body, headers);
+      },
+      {},
+    );
     notify("Saved the log stream.");
   });
 }

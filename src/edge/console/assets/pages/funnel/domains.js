@@ -1,6 +1,7 @@
 // Custom domains.
 
 import { get, request } from "../../core/api.js";
+import { checkUnchanged, update } from "../../core/update.js";
 import { statusDot } from "../../ui/badges.js";
 import { button, writeButton } from "../../ui/buttons.js";
 import { copyable } from "../../ui/copy.js";
@@ -41,6 +42,9 @@ export function customDomains(domains, canWrite, reload) {
   );
 }
 
+/** @param {Domain} [domain] */
+const hostNames = (domain) => domain?.hosts.map(({ name }) => name).join(",");
+
 /** @param {Domain} [current] */
 async function edit(current) {
   const { machines } = await get("/machines?limit=200");
@@ -52,7 +56,7 @@ async function edit(current) {
       type: "tags",
       required: true,
       allowNew: true,
-      value: current?.hosts.map(({ name }) => name).join(","),
+      value: hostNames(current),
       options: machines.filter(({ funnelIngress }) => !funnelIngress).map(({ givenName }) => givenName),
       vocabulary: { noun: "machine", prefix: "", unknown: "" },
       hint: "The first serves the domain. The others take over if it fails.",
@@ -70,7 +74,12 @@ async function edit(current) {
           return machine.id;
         }),
       );
-      return request("PUT", `/funnel/domains/${encodeURIComponent(domain)}`, { nodeIds });
+      return update("/funnel/domains", ({ domains }, headers) => {
+        const latest = domains.find((other) => other.domain === domain.toLowerCase().replace(/\.$/, ""));
+        if (latest && !current) throw new Error(`${latest.domain} already exists. Edit it instead.`);
+        checkUnchanged(domain, hostNames(current), hostNames(latest), hosts);
+        return request("PUT", `/funnel/domains/${encodeURIComponent(domain)}`, { nodeIds }, headers);
+      });
     },
   );
   if (saved) await showSteps(/** @type {Domain} */ (saved));

@@ -1,6 +1,7 @@
 // Federated identities.
 
 import { request } from "../../core/api.js";
+import { merge, update } from "../../core/update.js";
 import { badge } from "../../ui/badges.js";
 import { h } from "../../ui/dom.js";
 import { form } from "../../ui/form.js";
@@ -77,7 +78,10 @@ async function editIdentity(identity, reload) {
       const { issuer, subject, audience } = values;
       const customClaimRules = parseClaimRules(values.rules);
       const body = { keyType: "federated", issuer, subject, audience, customClaimRules, ...accessOf(values) };
-      return identity ? request("PUT", `${KEYS}/${identity.id}`, body) : request("POST", KEYS, body);
+      if (!identity) return request("POST", KEYS, body);
+      return update(`${KEYS}/${identity.id}`, (current, headers) =>
+        request("PUT", `${KEYS}/${identity.id}`, merge(identity, current, body), headers),
+      );
     })
   );
   if (!saved) return;

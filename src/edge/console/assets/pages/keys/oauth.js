@@ -1,6 +1,7 @@
 // OAuth clients.
 
 import { request } from "../../core/api.js";
+import { merge, update } from "../../core/update.js";
 import { copyValue } from "../../ui/copy.js";
 import { reveal } from "../../ui/dialog.js";
 import { h } from "../../ui/dom.js";
@@ -60,7 +61,14 @@ async function create(reload) {
  */
 async function edit(client, reload) {
   const saved = await form(`Edit OAuth client ${client.id}`, await accessFields(client, ""), "Save", (values) =>
-    request("PUT", `${KEYS}/${client.id}`, { keyType: "client", ...accessOf(values) }),
+    update(`${KEYS}/${client.id}`, (current, headers) =>
+      request(
+        "PUT",
+        `${KEYS}/${client.id}`,
+        { keyType: "client", ...merge(client, current, accessOf(values)) },
+        headers,
+      ),
+    ),
   );
   if (!saved) return;
   notify(`Updated OAuth client ${client.id}.`);

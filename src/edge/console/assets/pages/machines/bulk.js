@@ -1,6 +1,7 @@
 // The actions on the selected machines.
 
 import { request } from "../../core/api.js";
+import { checkUnchanged, update } from "../../core/update.js";
 import { writeButton } from "../../ui/buttons.js";
 import { confirm } from "../../ui/dialog.js";
 import { h } from "../../ui/dom.js";
@@ -9,7 +10,7 @@ import { count } from "../../ui/format.js";
 import { runBatch } from "./batch.js";
 import { tagField } from "./edit.js";
 import { EXIT_ROUTES, few } from "./labels.js";
-import { reread, setRouteApproval } from "./requests.js";
+import { setRouteApproval } from "./requests.js";
 import { consequences, notifyDeleted } from "../trash/undo.js";
 
 /** @typedef {import("./types").Machine} Machine */
@@ -158,10 +159,13 @@ async function editTags(machines) {
  * @param {string[]} chosen
  */
 async function retag(machine, mode, chosen) {
-  const current = mode === "Replace" ? [] : (await reread(machine)).tags;
-  const others = current.filter((tag) => !chosen.includes(tag));
-  const tags = mode === "Remove" ? others : [...others, ...chosen];
-  if (tags.length === current.length) return;
-  if (!tags.length) throw new Error("The last tag cannot be removed. Change the machine's owner to a user instead.");
-  await request("POST", `/node/${machine.id}/tags`, { tags });
+  await update(`/node/${machine.id}`, async ({ node }, headers) => {
+    if (mode === "Replace") checkUnchanged("its tags", machine.tags, node.tags, chosen);
+    const current = mode === "Replace" ? [] : node.tags;
+    const others = current.filter((tag) => !chosen.includes(tag));
+    const tags = mode === "Remove" ? others : [...others, ...chosen];
+    if (tags.length === current.length) return;
+    if (!tags.length) throw new Error("The last tag cannot be removed. Change the machine's owner to a user instead.");
+    await request("POST", `/node/${machine.id}/tags`, { tags }, headers);
+  });
 }

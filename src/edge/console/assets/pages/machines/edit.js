@@ -1,6 +1,7 @@
 // The forms that edit one machine. Each resolves to a message if it changed something.
 
 import { get, request } from "../../core/api.js";
+import { merge, update } from "../../core/update.js";
 import { form } from "../../ui/form.js";
 import { tagsField } from "../policy/pickers.js";
 
@@ -34,7 +35,9 @@ export async function editTags(machine) {
     : `A tagged machine no longer belongs to ${machine.user?.name}, and has only the access of its tags.`;
   const field = { ...(await tagField(machine.tags)), value: machine.tags.join(",") };
   const save = async ({ tags = "" }) => {
-    await request("POST", `/node/${machine.id}/tags`, { tags: tags.split(",") });
+    await update(`/node/${machine.id}`, ({ node }, headers) =>
+      request("POST", `/node/${machine.id}/tags`, merge(machine, node, { tags: tags.split(",") }), headers),
+    );
     return `Saved the tags of ${machine.givenName}.`;
   };
   return form(`Edit tags for ${machine.givenName}`, [field], "Save", save, { description });

@@ -1,6 +1,7 @@
 // Requests that single and bulk actions share.
 
 import { get, request } from "../../core/api.js";
+import { update } from "../../core/update.js";
 
 /** @typedef {import("./types").Machine} Machine */
 
@@ -20,13 +21,6 @@ export async function searchMachines(parameters) {
 }
 
 /**
- * Reads a machine again. The API replaces whole lists of tags and routes, and the page's copy may be out of date.
- * @param {Machine} machine
- * @returns {Promise<import("../../types").Machine>}
- */
-export const reread = async (machine) => (await get(`/node/${machine.id}`)).node;
-
-/**
  * Approves or revokes some routes, and keeps the others.
  * @param {Machine} machine
  * @param {string[]} routes
@@ -34,8 +28,11 @@ export const reread = async (machine) => (await get(`/node/${machine.id}`)).node
  */
 export async function setRouteApproval(machine, routes, isApproved) {
   const changed = new Set(routes);
-  const others = (await reread(machine)).approvedRoutes.filter((route) => !changed.has(route));
-  await request("POST", `/node/${machine.id}/approve_routes`, { routes: isApproved ? [...others, ...routes] : others });
+  await update(`/node/${machine.id}`, ({ node }, headers) => {
+    const others = node.approvedRoutes.filter((route) => !changed.has(route));
+    const body = { routes: isApproved ? [...others, ...routes] : others };
+    return request("POST", `/node/${machine.id}/approve_routes`, body, headers);
+  });
 }
 
 /** @param {string} name */

@@ -9,6 +9,7 @@ import { form } from "../../ui/form.js";
 import { card, definitions } from "../../ui/layout.js";
 import { notify } from "../../ui/toast.js";
 import { consequences } from "../trash/undo.js";
+import { patch } from "../settings/save.js";
 
 /** @typedef {Record<string, unknown>} Values The value of each setting, by key. */
 
@@ -102,7 +103,7 @@ function editOptions(current, isOverrideForced) {
     for (const { name, checked } of switches) if (entered[name] !== String(checked)) values[`dns.${name}`] = !checked;
     if (entered.domains !== search.value) values["dns.search_domains"] = entered.domains?.match(/[^\s,]+/g) ?? [];
     if (!Object.keys(values).length) return;
-    const { warnings } = await request("PATCH", "/settings", { values });
+    const { warnings } = await patch(values, current);
     notify("Saved the DNS options.");
     for (const warning of warnings) notify(`Warning: ${warning}`, true);
   });

@@ -1,4 +1,5 @@
 import { ApiError, get, onChange } from "../../core/api.js";
+import { update } from "../../core/update.js";
 import { normalize } from "./hujson.js";
 
 /**
@@ -12,6 +13,23 @@ export async function activePolicy() {
     if (error instanceof ApiError && error.status === 404) return "";
     throw error;
   }
+}
+
+/**
+ * Calls `write` if `before` is still the active policy, and returns false if someone else has replaced it.
+ * @param {string} before
+ * @param {(headers: Record<string, string>) => Promise<unknown>} write
+ */
+export function replacePolicy(before, write) {
+  return update(
+    "/policy",
+    async ({ policy }, headers) => {
+      if (normalize(policy) !== before) return false;
+      await write(headers);
+      return true;
+    },
+    { policy: "" },
+  );
 }
 
 /**

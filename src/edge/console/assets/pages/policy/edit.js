@@ -1,6 +1,6 @@
 // The Edit tab.
 
-import { request } from "../../core/api.js";
+import { request, resync } from "../../core/api.js";
 import { loadEditor } from "../../core/bundle.js";
 import { query } from "../../core/url.js";
 import { badge, statusDot } from "../../ui/badges.js";
@@ -16,7 +16,7 @@ import { Draft } from "./draft.js";
 import { PolicyEditor } from "./editor.js";
 import { pickExample } from "./example-picker.js";
 import { loadSuggestions } from "./names.js";
-import { review, showChanges, skipIfLimited } from "./review.js";
+import { reviewAndReplace, showChanges, skipIfLimited } from "./review.js";
 import { createTextArea } from "./textarea.js";
 import { liveValidation } from "./validation.js";
 
@@ -142,11 +142,13 @@ async function save(workspace) {
     notify("Fix the errors in the policy before you save it.", true);
     return;
   }
-  if (!(await review({ title: "Save this policy?", action: "Save", before, after, hasConflict }))) return;
-  await request("PUT", "/policy", { policy: after });
+  const change = { title: "Save this policy?", action: "Save", before, after, hasConflict };
+  if (!(await reviewAndReplace(change, (headers) => request("PUT", "/policy", { policy: after }, headers)))) return;
   draft.markSaved(after);
   editor.value = draft.text;
   notify("The policy was saved.");
+  // If the response was delayed, someone else may have saved since.
+  resync();
 }
 
 /**

@@ -6,7 +6,7 @@ import { definedNames } from "./hujson.js";
 import { insert } from "./insert.js";
 import { setMember } from "./modify.js";
 import { define, itemsOf, loadPickers } from "./pickers.js";
-import { savePolicy } from "./save.js";
+import { savePolicy, saveRow } from "./save.js";
 
 /** @typedef {(shown: string, row?: import("./types").Row) => Promise<unknown>} Editor */
 
@@ -29,10 +29,8 @@ function editNamed(shown, row, { section, noun, prefix, field, read, isNewGroup 
         .filter((item) => isNewGroup?.(item))
         .map((key) => ({ path: ["groups"], key, value: [] }));
       if (row)
-        return savePolicy(
-          `Save ${row.key}?`,
-          (text) => setMember(define(text, groups), [section], row.key, value),
-          shown,
+        return saveRow(`Save ${row.key}?`, shown, row, (text) =>
+          setMember(define(text, groups), [section], row.key, value),
         );
       const key = name.startsWith(prefix) ? name : prefix + name;
       return savePolicy(`Create ${key}?`, (text) => {
@@ -102,19 +100,12 @@ export async function editTest(shown, row) {
     const [[src = ""], [, other]] = [lists[0].names, itemsOf(values.src)];
     if (other) throw new Error(`A test has one source. Add another test for ${other}.`);
     const value = { src, accept: lists[1].names, deny: lists[2].names };
-    const changed = row
-      ? changeRow(shown, row, (text, path) =>
-          Object.entries(value).reduce((rest, [name, items]) => setMember(rest, path, name, items), text),
-        )
-      : insert(shown, [{ path: ["tests"], value }]).text;
-    await savePolicy(
-      "Save this test?",
-      () =>
-        define(
-          changed,
-          lists.flatMap(({ definitions }) => definitions),
-        ),
-      shown,
-    );
+    const definitions = lists.flatMap((list) => list.definitions);
+    /** @type {(text: string, path: [string, number]) => string} */
+    const setFields = (text, path) =>
+      Object.entries(value).reduce((rest, [name, items]) => setMember(rest, path, name, items), text);
+    const title = "Save this test?";
+    if (row) await saveRow(title, shown, row, (text, at) => define(changeRow(text, at, setFields), definitions));
+    else await savePolicy(title, (text) => define(insert(text, [{ path: ["tests"], value }]).text, definitions));
   });
 }

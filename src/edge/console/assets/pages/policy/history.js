@@ -13,7 +13,7 @@ import { notify } from "../../ui/toast.js";
 import { activePolicy, followPolicy } from "./active.js";
 import { lineDiff, parseUnified } from "./diff.js";
 import { normalize } from "./hujson.js";
-import { review, showChanges } from "./review.js";
+import { reviewAndReplace, showChanges } from "./review.js";
 
 /** @typedef {import("./types").PolicyVersion} PolicyVersion */
 
@@ -76,7 +76,7 @@ async function compare(version) {
 /** @param {string} version */
 async function restore(version) {
   const [before, after] = await Promise.all([activePolicy(), textOf(version)]);
-  if (!(await review({ title: `Restore version ${version}?`, action: "Restore", before, after }))) return;
-  await request("POST", "/policy/rollback", { version });
+  const change = { title: `Restore version ${version}?`, action: "Restore", before, after };
+  if (!(await reviewAndReplace(change, (headers) => request("POST", "/policy/rollback", { version }, headers)))) return;
   notify(`Version ${version} was restored.`);
 }

@@ -9,11 +9,13 @@ import { count } from "../../ui/format.js";
 import { icon } from "../../ui/icons.js";
 import { callout } from "../../ui/layout.js";
 import { notify } from "../../ui/toast.js";
-import { activePolicy } from "./active.js";
+import { replacePolicy } from "./active.js";
 import { lineDiff } from "./diff.js";
 import { addedNamesakes } from "./namesakes.js";
 
 /** @typedef {import("./types").DiffLine} DiffLine */
+
+/** @typedef {{ title: string, action: string, before: string, after: string, hasConflict?: boolean }} Change */
 
 /** More lines than this would make the dialog slow to open. */
 const MAX_LINES = 5000;
@@ -29,21 +31,26 @@ export function skipIfLimited(error) {
 }
 
 /**
- * Previews the effects of a policy. Returns true if the user confirms them and `before` is still the active policy.
- * @param {{ title: string, action: string, before: string, after: string, hasConflict?: boolean }} change
+ * Previews the effects of a policy. Returns true if the user confirms them.
+ * @param {Change} change
+ * @param {Set<string>} [confirmed] The effects that the user has confirmed for this edit of an earlier version.
  */
-export async function review({ title, action, before, after, hasConflict }) {
+export async function review({ title, action, before, after, hasConflict }, confirmed = new Set()) {
   const [warning, namesakes, results, comparison] = await Promise.all([
     externalWarning(),
     addedNamesakes(before, after),
     request("POST", "/policy/test", { policy: after }).catch(skipIfLimited),
     request("POST", "/policy/compare", { policy: after }).catch(skipIfLimited),
   ]);
+  const effects = JSON.stringify(comparison);
+  if (comparison?.complete && !comparison.more && confirmed.has(effects)) return true;
   const isConfirmed = await dialog(
     title,
     (close) => [
       warning,
       namesakes,
+      confirmed.size > 0 &&
+        callout("warn", "", "Someone else changed the policy. Review your change to their version."),
       hasConflict && callout("warn", "", "This replaces a version that someone else saved while you were editing."),
       comparison
         ? accessChanges(comparison)
@@ -64,8 +71,19 @@ export async function review({ title, action, before, after, hasConflict }) {
     ],
     { wide: true },
   );
-  if (!isConfirmed) return false;
-  if ((await activePolicy()) === before) return true;
+  confirmed.add(effects);
+  return Boolean(isConfirmed);
+}
+
+/**
+ * Reviews a replacement of the whole policy, and calls `write` unless the user cancels or someone else saves first.
+ * Returns true if it was saved.
+ * @param {Change} change
+ * @param {(headers: Record<string, string>) => Promise<unknown>} write
+ */
+export async function reviewAndReplace(change, write) {
+  if (!(await review(change))) return false;
+  if (await replacePolicy(change.before, write)) return true;
   notify("Nothing was saved, because someone else changed the policy during your review. Review it again.", true);
   return false;
 }

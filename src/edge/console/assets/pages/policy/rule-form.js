@@ -6,7 +6,7 @@ import { insert } from "./insert.js";
 import { setMember } from "./modify.js";
 import { define, itemsOf, loadPickers } from "./pickers.js";
 import { isUnrestricted } from "./rules.js";
-import { editablePolicy, savePolicy } from "./save.js";
+import { editablePolicy, savePolicy, saveRow } from "./save.js";
 
 /** @typedef {Record<string, string>} Values */
 /** @typedef {Awaited<ReturnType<typeof loadPickers>>} Pickers */
@@ -139,14 +139,12 @@ export async function editRule(shown, row) {
     const lists = { [src]: ends.src, [dst]: ends.dst };
     for (const name of ["ip", "users", "via", "srcPosture"])
       if (name in values) lists[name] = name === "ip" ? portsOf(values) : itemsOf(values[name]);
-    const changed = changeRow(shown, row, (text, path) =>
-      Object.entries(lists).reduce((rest, [name, items]) => setMember(rest, path, name, items), text),
-    );
-    await savePolicy(
-      "Save this rule?",
-      () => define(setName(changed, row, values.name ?? ""), ends.definitions),
-      shown,
-    );
+    await saveRow("Save this rule?", shown, row, (policy, at) => {
+      const changed = changeRow(policy, at, (text, path) =>
+        Object.entries(lists).reduce((rest, [name, items]) => setMember(rest, path, name, items), text),
+      );
+      return define(setName(changed, at, values.name ?? ""), ends.definitions);
+    });
   });
 }
 

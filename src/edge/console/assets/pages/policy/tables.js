@@ -17,7 +17,7 @@ import { editGroup, editHost, editTag, editTest } from "./entry-form.js";
 import { kindOf } from "./names.js";
 import { addRule, editRule, isOpen } from "./rule-form.js";
 import { isUnrestricted, readRule } from "./rules.js";
-import { editablePolicy, savePolicy, unlessCanceled } from "./save.js";
+import { editablePolicy, saveRow, unlessCanceled } from "./save.js";
 import { lineHref } from "./shown.js";
 import { lineNumber } from "./text.js";
 
@@ -220,7 +220,7 @@ function onOff({ policy, row, title, canWrite }) {
   const onclick = (/** @type {Event} */ event) => {
     // The switch moves once the change is saved.
     event.preventDefault();
-    savePolicy(`Turn this rule ${row.isOn ? "off" : "on"}?`, (text) => setEnabled(text, row, !row.isOn), policy)
+    saveRow(`Turn this rule ${row.isOn ? "off" : "on"}?`, policy, row, (text, at) => setEnabled(text, at, !row.isOn))
       .catch(unlessCanceled)
       .catch((error) => notify(errorText(error), true));
   };
@@ -233,8 +233,7 @@ function onOff({ policy, row, title, canWrite }) {
  * @param {Table} kind
  */
 function rowMenu({ policy, row, title, canWrite }, { noun, edit }) {
-  const remove = () =>
-    savePolicy(`Delete ${row.key || `this ${noun}`}?`, (text) => removeRow(text, row), policy).catch(unlessCanceled);
+  const remove = () => saveRow(`Delete ${row.key || `this ${noun}`}?`, policy, row, removeRow).catch(unlessCanceled);
   return menu(`Actions for ${title}`, [
     canWrite && { label: "Edit", icon: "edit", writes: true, action: () => edit(policy, row) },
     {

@@ -1,6 +1,7 @@
 // The dialogs that create and change services.
 
 import { request } from "../../core/api.js";
+import { checkUnchanged, update } from "../../core/update.js";
 import { href } from "../../core/url.js";
 import { confirm } from "../../ui/dialog.js";
 import { form } from "../../ui/form.js";
@@ -50,7 +51,12 @@ export async function createService(suggestedName) {
 export async function editService(service) {
   const fields = await formFields(service);
   await form(`Edit ${service.name}`, fields, "Save", async (values) => {
-    await request("PATCH", pathOf(service.name), changes(fields, values));
+    const body = changes(fields, values);
+    await update(pathOf(service.name), async (current, headers) => {
+      for (const { name, label, value } of fields.filter((field) => field.name in body))
+        checkUnchanged(`“${label}”`, value, fieldValues(current)[name], values[name]);
+      await request("PATCH", pathOf(service.name), body, headers);
+    });
     notify(`Saved ${service.name}.`);
   });
 }
@@ -73,28 +79,40 @@ async function deleteService({ name }) {
 }
 
 /**
+ * @param {Service} [service]
+ * @returns {Record<string, string | undefined>}
+ */
+const fieldValues = (service) => ({
+  ports: service?.ports.join(", "),
+  tags: service?.tags.join(","),
+  displayName: service?.displayName,
+  comment: service?.comment,
+  ipv4: service?.addresses.find((address) => address.includes(".")),
+});
+
+/**
  * Returns the fields that both forms have.
  * @param {Service} [service]
  * @returns {Promise<Field[]>}
  */
 async function formFields(service) {
-  const ipv4 = service?.addresses.find((address) => address.includes("."));
+  const { ports, tags, displayName, comment, ipv4 } = fieldValues(service);
   return [
     {
       name: "ports",
       label: "Ports",
-      value: service?.ports.join(", "),
+      value: ports,
       placeholder: "Any",
       hint: "A host must serve all of these, such as 443, tcp:8000-8010 or udp:53.",
     },
     {
       ...(await tagsField()),
-      value: service?.tags.join(","),
+      value: tags,
       hint: "Tags select the service in grants and autoApprovers.",
       manual: "guides/services#grant-access",
     },
-    { name: "displayName", label: "Display name", value: service?.displayName, placeholder: "Optional" },
-    { name: "comment", label: "Comment", value: service?.comment, placeholder: "Optional" },
+    { name: "displayName", label: "Display name", value: displayName, placeholder: "Optional" },
+    { name: "comment", label: "Comment", value: comment, placeholder: "Optional" },
     { name: "ipv4", label: "IPv4 address", value: ipv4, required: Boolean(ipv4), placeholder: ipv4 ?? "Automatic" },
   ];
 }

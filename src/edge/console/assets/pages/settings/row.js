@@ -49,9 +49,12 @@ export function settingRow(definition, { replicas, unset, generate }) {
   const searchText = [label, key, help, description, sectionTitle(definition)].join(" ").toLowerCase();
   let setting = definition;
   let stored = "";
+  /** The value that the input started from. */
+  let shown = definition.value;
   const isEdited = () => JSON.stringify(control.read()) !== stored;
   const discard = () => {
     control.write(setting);
+    shown = setting.value;
     stored = JSON.stringify(control.read());
   };
   const reset = async () => {
@@ -83,6 +86,7 @@ export function settingRow(definition, { replicas, unset, generate }) {
     discard,
     update,
     value: control.read,
+    shown: () => shown,
     hasValue: () => Boolean(setting.value),
   };
 }

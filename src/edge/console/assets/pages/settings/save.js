@@ -1,6 +1,7 @@
 // Saves settings, and creates the backup key when a change needs one.
 
 import { get, request } from "../../core/api.js";
+import { checkUnchanged, update } from "../../core/update.js";
 import { button } from "../../ui/buttons.js";
 import { copyable } from "../../ui/copy.js";
 import { saveFile } from "../../ui/csv.js";
@@ -25,31 +26,37 @@ let takenKey = "";
 /**
  * Applies all values or none. Returns `undefined` if the user cancels.
  * @param {Values} values
+ * @param {Values} [shown] The values that the form started with, which nobody else may have changed.
  * @returns {Promise<Settings | undefined>}
  */
-export async function saveSettings(values) {
-  if (Object.keys(values).some((key) => key.startsWith("oidc."))) return saveProviders(values);
+export async function saveSettings(values, shown) {
+  if (Object.keys(values).some((key) => key.startsWith("oidc."))) return saveProviders(values, shown);
   const needsKey = BACKUP_DESTINATIONS.some((key) => values[key]) && !values[BACKUP_KEY];
-  return needsKey && !(await hasBackupKey()) ? saveWithFirstKey(values) : patch(values);
+  return needsKey && !hasBackupKey(await get("/settings")) ? saveWithFirstKey(values, shown) : patch(values, shown);
 }
 
 /**
  * Sets the cluster's first backup key, together with any other values. Returns `undefined` if the user cancels.
  * @param {Values} values
+ * @param {Values} [shown]
  */
-export function saveWithFirstKey(values = {}) {
-  return withNewKey("From now on, backups are encrypted with this key.", "Use this key", async (key) => {
-    // Replacing that key would leave its owner with a copy that cannot restore anything.
-    if (await hasBackupKey())
-      throw new Error("A backup key was set while this dialog was open. Cancel, and try again to use that key.");
-    return patch({ ...values, [BACKUP_KEY]: key });
-  });
+export function saveWithFirstKey(values = {}, shown = {}) {
+  return withNewKey("From now on, backups are encrypted with this key.", "Use this key", (key) =>
+    patch({ ...values, [BACKUP_KEY]: key }, shown, (current) => {
+      // Replacing that key would leave its owner with a copy that cannot restore anything.
+      if (hasBackupKey(current))
+        throw new Error("A backup key was set while this dialog was open. Cancel, and try again to use that key.");
+    }),
+  );
 }
 
-/** @param {Values} values */
-async function saveProviders(values) {
+/**
+ * @param {Values} values
+ * @param {Values} [shown]
+ */
+async function saveProviders(values, shown) {
   const { removedProviders, losingAccess } = await request("POST", "/settings/preview", { values });
-  if (removedProviders.length + losingAccess.length === 0) return patch(values);
+  if (removedProviders.length + losingAccess.length === 0) return patch(values, shown);
   const replaced = removedProviders.find((provider) => provider.replaced);
   const next = replaced
     ? "They are signed out of the console, including you if you are one of them. Their machines stop working unless you move them to the new provider within 24 hours."
@@ -71,7 +78,7 @@ async function saveProviders(values) {
     ? { title: "Change the identity provider?", action: "Change provider" }
     : { title: "End these users' access?", action: "End access" };
   if (!(await confirm({ ...question, text }))) return undefined;
-  const saved = await patch(values);
+  const saved = await patch(values, shown);
   // The caller's dialog closes first.
   if (replaced) setTimeout(() => moveUsers(replaced.issuer));
   return saved;
@@ -85,12 +92,20 @@ export function replaceBackupKey() {
 
 /**
  * @param {Values} values
+ * @param {Values} shown
+ * @param {(current: Settings) => void} [check] Throws if the values must not be saved.
  * @returns {Promise<Settings>}
  */
-const patch = (values) => request("PATCH", "/settings", { values });
+export const patch = (values, shown = {}, check = undefined) =>
+  update("/settings", (current, headers) => {
+    check?.(current);
+    for (const { key, value } of current.settings)
+      if (key in values && key in shown) checkUnchanged(key, shown[key], value, values[key]);
+    return request("PATCH", "/settings", { values }, headers);
+  });
 
-async function hasBackupKey() {
-  const { settings } = await get("/settings");
+/** @param {Settings} current */
+function hasBackupKey({ settings }) {
   return settings.some(({ key, display }) => key === BACKUP_KEY && display !== "");
 }
 

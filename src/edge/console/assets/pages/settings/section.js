@@ -102,7 +102,8 @@ export class SettingsSection {
       const text = key in values && hasValue() && DISRUPTIVE[key];
       if (text && !(await confirm({ title: `Change “${label}”?`, text, action: "Change" }))) return;
     }
-    await this.#apply(Object.keys(values), () => saveSettings(values));
+    const shown = Object.fromEntries(this.rows.map((row) => [row.key, row.shown()]));
+    await this.#apply(Object.keys(values), () => saveSettings(values, shown));
   }
 
   /**

@@ -2,6 +2,7 @@
 
 import { get, request, resync } from "../../core/api.js";
 import { follow } from "../../core/follow.js";
+import { update } from "../../core/update.js";
 import { button, writeButton } from "../../ui/buttons.js";
 import { confirm, dialog } from "../../ui/dialog.js";
 import { h, show } from "../../ui/dom.js";
@@ -40,12 +41,14 @@ function content(deletions, canWrite) {
         "div",
         { class: "actions" },
         writeButton("Restore", () => restore([deletion.id]), { class: "small" }),
-        writeButton("Purge", () => purge(describe(deletion), deletion), { class: "small" }),
+        writeButton("Purge", () => purge(describe(deletion), deletions, deletion), { class: "small" }),
       ),
   ]);
   const empty = emptyState({ icon: "trash", title: "The trash is empty", text: "Ephemeral machines skip the trash." });
   return [
-    canWrite && rows.length > 0 && toolbar(writeButton("Empty trash", () => purge("everything in the trash"))),
+    canWrite &&
+      rows.length > 0 &&
+      toolbar(writeButton("Empty trash", () => purge("everything in the trash", deletions))),
     pagedTable(["Item", "Deleted", "Kept until", "Actions"], rows, empty),
   ];
 }
@@ -73,12 +76,24 @@ function describe({ items }) {
   return items[0]?.kind === "tailnet" ? `the tailnet ${items[0].name} and all its data` : count(items.length, "item");
 }
 
+/** @param {Deletion[]} deletions */
+const itemsOf = (deletions) =>
+  deletions.flatMap(({ id, deletedAt, items }) => items.map(({ target }) => `${id} ${deletedAt} ${target}`));
+
 /**
  * @param {string} name
- * @param {Deletion} [deletion]
+ * @param {Deletion[]} shown
+ * @param {Deletion} [deletion] Selects one deletion instead of all.
  */
-async function purge(name, deletion) {
+async function purge(name, shown, deletion) {
   if (!(await confirm({ title: `Purge ${name}?`, text: "This cannot be undone.", action: "Purge" }))) return;
-  await (deletion ? request("POST", "/trash/purge", { targets: [deletion.id] }) : request("DELETE", "/trash"));
+  const seen = new Set(itemsOf(shown));
+  await update("/trash", ({ deletions }, headers) => {
+    if (itemsOf(deletions.filter(({ id }) => !deletion || id === deletion.id)).some((item) => !seen.has(item)))
+      throw new Error("Nothing was purged, because more items were deleted in the meantime. Check the list again.");
+    return deletion
+      ? request("POST", "/trash/purge", { targets: [deletion.id] }, headers)
+      : request("DELETE", "/trash", undefined, headers);
+  });
   resync();
 }

@@ -9,11 +9,12 @@ import { policyName } from "../policy/names.js";
 import { loadMeanings } from "../policy/namesakes.js";
 import { editablePolicy, savePolicy } from "../policy/save.js";
 
+/** @type {(policy: string) => Record<string, string[] | null>} */
+const groupsIn = (policy) => valueOf(policy, member(syntaxTree(policy).root, "groups")) ?? {};
+
 /** @param {import("../../types").User} user */
 export async function editGroups(user) {
-  const before = await editablePolicy();
-  /** @type {Record<string, string[] | null>} */
-  const groups = valueOf(before, member(syntaxTree(before).root, "groups")) ?? {};
+  const groups = groupsIn(await editablePolicy());
   const means = await loadMeanings();
   const isUser = (/** @type {string} */ name) => means(user, name);
   const { users } = await get(`/user/search?id=${user.id}`);
@@ -32,11 +33,18 @@ export async function editGroups(user) {
   };
   await form(`Groups of ${user.name}`, [field], "Review", async (values) => {
     const wanted = values.groups?.split(",").filter(Boolean) ?? [];
-    let after = before;
-    for (const group of wanted.filter((name) => !current.includes(name)))
-      after = insert(after, [{ path: ["groups", group], value: policyName(user) }]).text;
-    for (const group of current.filter((name) => !wanted.includes(name)))
-      after = setItems(after, ["groups", group], groups[group]?.filter((name) => !isUser(name)) ?? []);
-    await savePolicy(`Save the groups of ${user.name}?`, () => after, before);
+    await savePolicy(`Save the groups of ${user.name}?`, (policy) => {
+      const latest = groupsIn(policy);
+      const wasAddedSince = (/** @type {string} */ group) =>
+        latest[group]?.some(isUser) && !groups[group]?.some(isUser);
+      let after = policy;
+      for (const group of wanted.filter((name) => !current.includes(name) && !wasAddedSince(name))) {
+        if (group in groups && !(group in latest)) throw new Error(`Someone else deleted ${group}. Remove it here.`);
+        after = insert(after, [{ path: ["groups", group], value: policyName(user) }]).text;
+      }
+      for (const group of current.filter((name) => !wanted.includes(name) && latest[name]))
+        after = setItems(after, ["groups", group], latest[group]?.filter((name) => !isUser(name)) ?? []);
+      return after;
+    });
   });
 }

@@ -1,6 +1,7 @@
 // The dialogs that create, inspect and change webhooks.
 
 import { get, request } from "../../core/api.js";
+import { merge, update } from "../../core/update.js";
 import { statusDot } from "../../ui/badges.js";
 import { button } from "../../ui/buttons.js";
 import { confirm, dialog, reveal } from "../../ui/dialog.js";
@@ -99,7 +100,10 @@ export async function sendTest(webhook) {
 /** @param {Webhook} webhook */
 export function editEvents(webhook) {
   return form("Edit events", subscriptionFields(webhook.subscriptions), "Save", async (values) => {
-    await request("PATCH", pathOf(webhook), { subscriptions: selectedSubscriptions(values) });
+    const entered = { subscriptions: selectedSubscriptions(values) };
+    await update(pathOf(webhook), (current, headers) =>
+      request("PATCH", pathOf(webhook), merge(webhook, current, entered), headers),
+    );
     notify(`Saved webhook ${webhook.endpointId}.`);
   });
 }
