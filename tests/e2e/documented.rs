@@ -568,13 +568,18 @@ async fn upgrading() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn security() {
+    let cluster = Cluster::start(3).await;
+    Page::open("docs/concepts/security.md").with(&cluster).finish().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn pages_without_manual_steps() {
     let names = [
         "CONTRIBUTING.md",
         "docs/contributing/benchmarks.md",
         "docs/contributing/testing.md",
         "docs/concepts/reliability.md",
-        "docs/concepts/security.md",
         "docs/reference/limits.md",
         "docs/reference/configuration.md",
     ];
