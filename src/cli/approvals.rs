@@ -61,10 +61,9 @@ fn of_node(InboxItem { kind, name, node_id, owner, route, service, auth, .. }: I
         ("ssh", Some(auth)) => {
             (format!("auth approve {}", auth.auth_id), format!("to {}@{}", auth.local_user, auth.destination))
         }
-        (_, Some(auth)) if !owner.is_empty() => (
-            format!("auth register {} --user {}", auth.auth_id, quorumscale_util::shell::word(&owner)),
-            format!("logging in again from {}", auth.address),
-        ),
+        (_, Some(auth)) if !node_id.is_empty() => {
+            (format!("auth register {}", auth.auth_id), format!("logging in again from {}", auth.address))
+        }
         (_, Some(auth)) => (format!("auth register {} --user USER", auth.auth_id), format!("from {}", auth.address)),
         ("route", _) => (format!("nodes approve-routes {node_id} --add -r {route}"), route),
         ("exit-node", _) => (format!("nodes approve-routes {node_id} --add -r 0.0.0.0/0"), owner),

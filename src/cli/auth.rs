@@ -4,15 +4,20 @@ mod list;
 
 use super::context::Context;
 use super::error::Error;
-use super::users;
+use super::identifier::{self, Identifier};
+use super::{nodes, users};
 use clap::{Args, Subcommand};
 use quorumscale_api::route::{Route, V1};
 use quorumscale_api::types::Node;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-pub(super) const EXAMPLES: &[&str] =
-    &["auth list", "auth register --user alice --auth-id KEY", "auth approve --auth-id KEY"];
+pub(super) const EXAMPLES: &[&str] = &[
+    "auth list",
+    "auth register --user alice --auth-id KEY",
+    "auth register --auth-id KEY",
+    "auth approve --auth-id KEY",
+];
 
 #[derive(Debug, Args)]
 pub(super) struct Group {
@@ -29,6 +34,8 @@ enum Command {
     #[command(visible_alias = "ls")]
     List,
     /// Register a pending node to a user
+    ///
+    /// Without --user, a machine that is already registered keeps its user or tags.
     Register(Register),
     /// Approve a pending SSH check
     ///
@@ -40,9 +47,12 @@ enum Command {
 
 #[derive(Debug, Args)]
 struct Register {
-    /// Name of the user who will own the node
-    #[arg(short, long, value_name = "string", required = true)]
-    user: String,
+    /// Name of the user who will own the node (required for a new machine)
+    #[arg(short, long, value_name = "string", value_parser = super::go_format::non_blank)]
+    user: Option<String>,
+    /// Node to keep as it is, if the machine has several or requests other tags
+    #[arg(long, value_name = "node", value_parser = identifier::parse)]
+    node: Option<Identifier>,
     /// ID of the pending login, shown on the client's login page
     #[arg(long, value_name = "string", required = true)]
     auth_id: String,
@@ -57,24 +67,35 @@ struct Selector {
 
 #[derive(Deserialize)]
 pub(super) struct RegisteredNode {
-    pub(super) node: Node,
+    node: Node,
+    effect: Option<String>,
 }
 
 pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), Error> {
     match group.command {
         Command::List => list::run(context).await,
         Command::Register(args) => {
-            let body = json!({ "user": args.user, "authId": args.auth_id });
+            let user = args.user.unwrap_or_default();
+            let mut body = json!({ "user": user, "authId": args.auth_id });
+            if let Some(node) = &args.node {
+                body["nodeId"] = nodes::id_of(context, node).await?.to_string().into();
+            }
             let registered = context.client()?.send("registering node", V1::authRegister, &body).await;
-            let response: RegisteredNode = users::explain_unknown(context, &args.user, false, registered).await?;
-            show_registered(context, &response.node)
+            let response: RegisteredNode = users::explain_unknown(context, &user, false, registered).await?;
+            show_registered(context, &response)
         }
         Command::Approve(selector) => decide(context, V1::authApprove, "Auth request approved", selector).await,
         Command::Reject(selector) => decide(context, V1::authReject, "Auth request rejected", selector).await,
     }
 }
 
-pub(super) fn show_registered(context: &mut Context<'_>, node: &Node) -> Result<(), Error> {
+pub(super) fn show_registered(
+    context: &mut Context<'_>,
+    RegisteredNode { node, effect }: &RegisteredNode,
+) -> Result<(), Error> {
+    if let Some(effect) = effect {
+        context.eprintln(&super::table::sanitize(effect));
+    }
     context.show(format!("Node {} registered", node.given_name), node)
 }
 

@@ -5,9 +5,9 @@ mod list;
 use super::context::Context;
 use super::error::Error;
 use super::go_format;
-use super::identifier::Identifier;
+use super::identifier::{self, Identifier};
 use super::key_expiry::from_now;
-use super::{tags, users};
+use super::{nodes, tags, users};
 use clap::{Args, Subcommand};
 use quorumscale_api::route::V1;
 use quorumscale_api::types::PreAuthKey;
@@ -18,6 +18,7 @@ pub(super) const EXAMPLES: &[&str] = &[
     "preauthkeys list --status active",
     "preauthkeys create --user alice --description laptop",
     "preauthkeys create --tags tag:server --reusable --expiration 24h",
+    "preauthkeys create --replaces router",
     "preauthkeys expire --id 1",
     "preauthkeys delete --id 1",
 ];
@@ -58,6 +59,9 @@ struct Create {
     /// Skip device approval for nodes registered with this key (see devices.approval)
     #[arg(long)]
     preapproved: bool,
+    /// Node whose owner, name, addresses and routes the machine takes over, such as after a rebuild
+    #[arg(long, value_name = "node", value_parser = identifier::parse)]
+    replaces: Option<Identifier>,
     /// How long the key is valid, such as 30m, 24h or 90d
     #[arg(short, long, value_name = "string", default_value = "1h")]
     expiration: String,
@@ -121,6 +125,9 @@ async fn create(context: &mut Context<'_>, args: &Create) -> Result<(), Error> {
     // Without these flags, the request is the same as Headscale's.
     if args.preapproved {
         body["preapproved"] = true.into();
+    }
+    if let Some(node) = &args.replaces {
+        body["replaces"] = nodes::id_of(context, node).await?.to_string().into();
     }
     if !args.description.is_empty() {
         body["description"] = args.description.as_str().into();

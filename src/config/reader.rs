@@ -33,7 +33,8 @@ pub(super) struct Reader {
     notes: Vec<Notice>,
     ignored: Vec<IgnoredValue>,
     problems: Vec<String>,
-    /// The errors for unknown keys that would have restricted access. Only a server refuses to load such a file.
+    /// The errors for unknown keys that would have restricted access, and for ambiguous lists. Only a server refuses to
+    /// load such a file.
     pub(super) lost_restrictions: Vec<String>,
 }
 
@@ -408,28 +409,36 @@ impl Reader {
         duration::go(&text).map_err(|error| self.problem(key, &text, error)).ok()
     }
 
-    /// Returns a list of strings. See [`Value::items_of`] for a scalar.
+    /// Returns a list of strings.
     pub(super) fn list(&mut self, key: &str) -> Vec<String> {
-        match self.value(key) {
-            None | Some(Value::Null) => Vec::new(),
-            Some(Value::Text(text)) => {
-                let text = text.clone();
-                Value::items_of(&text).unwrap_or_else(|_| {
-                    self.problem(
-                        key,
-                        &text,
-                        r#"is not a valid list: write ["a", "b"], or separate the items with spaces"#,
-                    );
-                    Vec::new()
-                })
-            }
-            Some(Value::List(items)) => items.iter().map(Value::display).collect(),
-            Some(map @ Value::Map(_)) => {
-                let value = map.display();
-                self.problem(key, &value, "must be a list");
-                Vec::new()
-            }
-        }
+        let (Some(setting), Some(value)) = (Setting::declared().find(|it| it.key == key), self.any(key)) else {
+            return Vec::new();
+        };
+        let shown = value.display();
+        let value = match value {
+            Value::Text(text) if Value::is_array(&text) => Value::parse(&text).unwrap_or(Value::Null),
+            other => other,
+        };
+        let reason = match value {
+            Value::List(items) => return items.iter().flat_map(|item| setting.split_item(&item.display())).collect(),
+            Value::Text(text) => match setting.split_text(&text) {
+                Ok(items) => return items,
+                Err(error) => {
+                    // A provider that an earlier release stored must not keep all stored settings from applying. It
+                    // gets the narrowest reading, because an empty allowed list would admit everyone.
+                    let problem = format!("{} {text:?}: {error}", self.name(key));
+                    if !self.lost_restrictions.contains(&problem) {
+                        self.warn(problem.clone());
+                        self.lost_restrictions.push(problem);
+                    }
+                    return vec![text];
+                }
+            },
+            Value::Null => r#"is not a valid list: write ["a", "b"], or separate the items with commas"#,
+            Value::Map(_) => "must be a list",
+        };
+        self.problem(key, &shown, reason);
+        Vec::new()
     }
 
     /// Returns the raw value, whatever its type.

@@ -14,7 +14,8 @@ finds in `/etc/quorumscale`, `/etc/headscale`, `~/.headscale` or the current dir
 validate the file. `config-example.yaml` is a commented example with every key.
 
 - Environment variables override the file. To form a variable's name, uppercase the key, replace dots with `_`, and add the
-  prefix `QUORUMSCALE_` or `HEADSCALE_`, as in `HEADSCALE_LOG_LEVEL=debug`. Write a list as a JSON array, or separate its items with spaces.
+  prefix `QUORUMSCALE_` or `HEADSCALE_`, as in `HEADSCALE_LOG_LEVEL=debug`. Write a list as a JSON array, or separate its items with spaces or
+  commas. [Group names and paths](../guides/settings.md#lists) can contain both, so write those as an array.
 - In the [container image](../guides/running.md#run-a-container), if there is no file, `listen_addr` defaults to `:8080` and
   `data_dir` to `/var/lib/quorumscale`.
 - Relative paths are resolved against the file's directory. Durations are written as `90s`, `15m` or `1h30m`.

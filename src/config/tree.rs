@@ -85,15 +85,12 @@ impl Value {
         })
     }
 
-    /// Returns the items of a list that is written as text: a JSON or YAML array, or words. `[::1]:53` is a word.
-    pub(super) fn items_of(text: &str) -> Result<Vec<String>, SyntaxError> {
+    /// Returns true if text is a JSON or YAML array. `[::1]:53` is an address.
+    pub(super) fn is_array(text: &str) -> bool {
         let is_address =
             |rest: &str| rest.split([']', '%']).next().is_some_and(|ip| ip.parse::<std::net::Ipv6Addr>().is_ok());
-        let is_array = text.trim_start().strip_prefix('[').is_some_and(|rest| !is_address(rest));
-        Ok(match is_array.then(|| Self::parse(text)).transpose()? {
-            Some(Self::List(items)) => items.iter().map(Self::display).collect(),
-            _ => text.split_whitespace().map(String::from).collect(),
-        })
+        let text = text.trim_start();
+        text.starts_with("- ") || text.strip_prefix('[').is_some_and(|rest| !is_address(rest))
     }
 
     /// Formats the value on one line for messages. List items are separated by spaces. A secret that was indented

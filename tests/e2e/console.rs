@@ -5,6 +5,7 @@ mod audit;
 mod clones;
 mod components;
 mod diagnose;
+mod forms;
 mod funnel;
 mod getting_started;
 mod journeys;

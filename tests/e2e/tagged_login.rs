@@ -66,3 +66,34 @@ async fn personal_key_may_advertise_the_tags_that_its_user_owns() {
     server.join(&cluster.url(1), "server", &key, &["--advertise-tags=tag:dev", "--force-reauth"]);
     assert_eq!(owners(&cluster), json!(["tag:prod", "tag:dev", "tag:dev"]));
 }
+
+/// Returns the fields that a node keeps when it logs in again or is replaced.
+fn identity(cluster: &Cluster) -> Value {
+    let fields = ["id", "givenName", "tags", "ipAddresses", "approvedRoutes"];
+    cluster.nodes(1).iter().map(|node| json!(fields.map(|field| &node[field]))).collect()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn router_keeps_its_identity_through_a_login_and_a_rebuild() {
+    let ((cluster, old), routes) = (tagged_machine().await, "--advertise-routes=10.1.0.0/16");
+    assert!(old.tailscale(&["set", routes]).status.success());
+    eventually("the route is advertised", TIMEOUT, || cluster.nodes(1)[0]["availableRoutes"][0].is_string()).await;
+    cluster.cli(1, "nodes approve-routes -i 1 -r 10.1.0.0/16");
+    let before = identity(&cluster);
+
+    cluster.cli(1, "nodes expire -i 1 --force");
+    let mut up = old.start_up(&cluster.url(1), &["--force-reauth", "--hostname=server", routes]);
+    let auth_id = || Some(up.output().split_once("/register/")?.1.split_once('\n')?.0.to_owned());
+    let auth_id = eventually_some("the client prints a login URL", TIMEOUT, auth_id).await;
+    cluster.cli(1, &format!("auth register --auth-id {auth_id}"));
+    eventually("the login completes", TIMEOUT, || up.exit_status().is_some()).await;
+    old.prints(&["status", "--json", "--peers=false"], "tag:prod").await;
+    assert_eq!(identity(&cluster), before);
+
+    let (new, addresses) = (Tailscaled::start().await, cluster.nodes(1)[0]["ipAddresses"].clone());
+    new.join(&cluster.url(1), "rebuilt", &cluster.cli(1, "preauthkeys create --replaces server"), &[routes]);
+    assert_eq!(identity(&cluster), before);
+    assert_eq!(new.status()["TailscaleIPs"], addresses);
+    eventually("the previous machine is logged out", TIMEOUT, || old.status()["BackendState"] != "Running").await;
+    eventually("the route is served", TIMEOUT, || cluster.nodes(1)[0]["subnetRoutes"] == json!(["10.1.0.0/16"])).await;
+}

@@ -28,7 +28,10 @@ pub(super) async fn run(context: &mut Context<'_>) -> Result<(), Error> {
     let mut table = FittedTable::new(COLUMNS);
     pending.iter().for_each(|auth| table.row(row(auth, context.is_on_screen())));
     let steps = [
-        ("login", "To register a node, use \"auth register --auth-id ID --user NAME\"."),
+        (
+            "login",
+            "To register a node, use \"auth register --auth-id ID --user NAME\". Omit --user to keep its current owner.",
+        ),
         ("ssh", "To allow an SSH session, use \"auth approve --auth-id ID\"."),
     ];
     let steps = steps.into_iter().filter(|(kind, _)| pending.iter().any(|auth| auth.kind == *kind));

@@ -47,7 +47,7 @@ pub(super) async fn register(context: &mut Context<'_>, args: &Register) -> Resu
     let route = V1::registerNode.param("user", &args.user).param("key", &args.key);
     let registered = context.client()?.send("registering node", route, &json!({})).await;
     let response: RegisteredNode = users::explain_unknown(context, &args.user, false, registered).await?;
-    show_registered(context, &response.node)
+    show_registered(context, &response)
 }
 
 pub(super) async fn approve(context: &mut Context<'_>, Approve { selector, revoke }: &Approve) -> Result<(), Error> {

@@ -80,6 +80,7 @@ fn row(details: &AuthKeyDetails, now: Timestamp) -> Vec<Cell> {
     let mut kinds = vec![if key.reusable { "reusable" } else { "single-use" }.to_owned()];
     kinds.extend(key.ephemeral.then(|| "ephemeral".to_owned()));
     kinds.extend(key.preapproved.then(|| "pre-approved".to_owned()));
+    kinds.extend(key.replaces.as_ref().map(|node| format!("replaces node {node}")));
     vec![
         key.id.as_str().into(),
         key.key.as_str().into(),

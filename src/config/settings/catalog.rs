@@ -273,7 +273,7 @@ declare! {
             in_headscale(), label("Allowed users"), manual("guides/oidc#set-up-a-provider");
         OIDC_ALLOWED_GROUPS: List = "oidc.allowed_groups", Unset,
             "The groups that may log in.",
-            in_headscale(), label("Allowed groups"), manual("guides/oidc#groups");
+            items_with_spaces(), in_headscale(), label("Allowed groups"), manual("guides/oidc#groups");
         USERS_REAUTHENTICATE_AFTER: Expiry = names::USERS_REAUTHENTICATE_AFTER, Value("30d"),
             "How long a user of an identity provider keeps access after the provider last confirmed them with a \
              login or a refresh.",
@@ -284,16 +284,16 @@ declare! {
             "The email addresses and groups that get the admin role, with full access. Write a group with an @ in \
              its name as group:NAME.",
             replaces("console.admins"), label("Admins"), help("Email addresses and groups with full access."),
-            manual("guides/oidc#assign-roles");
+            items_with_spaces(), manual("guides/oidc#assign-roles");
         OIDC_ROLES_NETWORK_ADMIN: List = "oidc.roles.network_admin", Unset,
             "The email addresses and groups that get the network admin role, which can view everything and change \
              the policy, DNS, routes and addresses.",
             label("Network admins"), help("Email addresses and groups that manage the network."),
-            manual("guides/oidc#assign-roles");
+            items_with_spaces(), manual("guides/oidc#assign-roles");
         OIDC_ROLES_AUDITOR: List = "oidc.roles.auditor", Unset,
             "The email addresses and groups that get the auditor role, with read-only access.",
             replaces("console.viewers"), label("Auditors"), help("Email addresses and groups with read-only access."),
-            manual("guides/oidc#assign-roles");
+            items_with_spaces(), manual("guides/oidc#assign-roles");
     }
     "Accounts" for Admin, manual("guides/accounts#access-requests") {
         USERS_REQUIRE_SECOND_FACTOR: Boolean = "users.require_second_factor", Value("false"),
@@ -302,7 +302,7 @@ declare! {
         ACCESS_REQUESTS_GROUPS: List = "access_requests.groups", Unset,
             "The groups in the policy that users can ask to join.",
             check(is_policy_group, "must be a group in the policy without \"@\", such as group:oncall"),
-            example("group:oncall"), label("Requestable groups");
+            items_with_spaces(), example("group:oncall"), label("Requestable groups");
         ACCESS_REQUESTS_MAX_DURATION: Expiry = "access_requests.max_duration", Value("1d"),
             "The longest membership that a user can request.",
             range(1, 365 * DAY), label("Longest requested access");

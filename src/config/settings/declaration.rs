@@ -18,6 +18,7 @@ pub struct Setting {
     pub(crate) min: u64,
     pub(crate) max: Option<u64>,
     pub(crate) max_items: Option<usize>,
+    pub(crate) allows_spaces: bool,
     pub(crate) check: Option<fn(&str) -> bool>,
     pub(crate) remedy: Option<&'static str>,
 }
@@ -38,6 +39,7 @@ impl Setting {
             min: 0,
             max: None,
             max_items: None,
+            allows_spaces: false,
             check: None,
             remedy: None,
         }
@@ -61,6 +63,11 @@ impl Setting {
     /// Limits the length of a list.
     pub(super) const fn max_items(self, count: usize) -> Self {
         Self { max_items: Some(count), ..self }
+    }
+
+    /// Marks a list whose items can contain spaces and commas, such as group names.
+    pub(super) const fn items_with_spaces(self) -> Self {
+        Self { allows_spaces: true, ..self }
     }
 
     /// Validates a text, or each item of a list. For a choice, this replaces the comparison with its values.

@@ -7,6 +7,7 @@
 pub(crate) mod catalog;
 mod declaration;
 mod files;
+mod list;
 pub(crate) mod per_replica;
 mod source;
 pub(crate) mod typed;

@@ -89,9 +89,11 @@ declare! {
         "Serves the web console at /console/. Run \"quorumscale console\" to get a sign-in link.";
     CONSOLE_ADMINS: List = "console.admins", Unset,
         "The email addresses and groups that get the admin role when they sign in through the identity provider. \
-         Equivalent to oidc.roles.admin.";
+         Equivalent to oidc.roles.admin.",
+        items_with_spaces();
     CONSOLE_VIEWERS: List = "console.viewers", Unset,
-        "The email addresses and groups that get the read-only auditor role. Equivalent to oidc.roles.auditor.";
+        "The email addresses and groups that get the read-only auditor role. Equivalent to oidc.roles.auditor.",
+        items_with_spaces();
 
     LIMITS_CONNECTIONS: Number = "limits.connections", Value("16384"),
         "The maximum number of unauthenticated connections per listener. At the limit, the oldest connection from \
@@ -311,7 +313,7 @@ declare! {
         in_headscale();
     DERP_PATHS: List = "derp.paths", Unset,
         "Files with additional relay maps, in YAML or HuJSON.",
-        in_headscale();
+        items_with_spaces(), in_headscale();
 
     DNS_EXTRA_RECORDS_PATH: Path = "dns.extra_records_path", Unset,
         "A JSON or YAML file of DNS records, as an alternative to dns.extra_records. It is reloaded when it changes.",

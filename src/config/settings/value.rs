@@ -1,5 +1,6 @@
 //! Checks a value against the kind of its setting, and converts it to a canonical form.
 
+use super::list::AmbiguousList;
 use super::{Kind, Setting};
 use crate::duration;
 use crate::tree::{SyntaxError, Value as Tree};
@@ -53,6 +54,8 @@ enum Reason {
     RelativePath,
     #[error("must be a list, such as \"one,two\" or [\"one\", \"two\"]")]
     NotList,
+    #[error(transparent)]
+    Ambiguous(#[from] AmbiguousList),
     #[error("is empty: use [] or {{}}, or unset it")]
     EmptyStructure,
     #[error("must be YAML or JSON: {0}")]
@@ -115,7 +118,7 @@ impl Setting {
             Kind::Text | Kind::Path | Kind::ListenAddr => scalar(value)?.into(),
             Kind::Secret => secret(scalar(value)?)?.into(),
             Kind::Directory => directory(scalar(value)?)?.into(),
-            Kind::List => list(value)?,
+            Kind::List => list(self, value)?,
             Kind::DnsProvider => dns_provider(value)?,
             Kind::Structure => structure(value)?,
             Kind::Providers => providers(value)?,
@@ -140,12 +143,9 @@ impl Setting {
         }
     }
 
-    /// Converts a value from a file or the environment, where spaces separate the items of a list.
+    /// Converts a value from a file or the environment.
     pub(super) fn value_from_file(&self, value: &Tree) -> Value {
-        let json = match (self.kind, value) {
-            (Kind::List, Tree::Text(text)) => Tree::items_of(text).unwrap_or_default().into(),
-            (_, value) => value.to_json(),
-        };
+        let json = value.to_json();
         self.convert(&json).unwrap_or(json)
     }
 
@@ -279,16 +279,15 @@ fn directory(text: String) -> Result<String, Reason> {
     if is_valid { Ok(text) } else { Err(Reason::RelativePath) }
 }
 
-/// Splits text at line breaks if it has any, and otherwise at commas. Group names can contain spaces.
-fn list(value: &Value) -> Result<Value, Reason> {
-    let items = match value.as_str().map(str::trim) {
-        Some(text) if text.starts_with('[') || text.starts_with("- ") => structure(value)?,
-        Some(text) if text.contains(['\n', '\r']) => text.split(['\n', '\r']).collect(),
-        Some(text) => text.split(',').collect(),
+fn list(setting: &Setting, value: &Value) -> Result<Value, Reason> {
+    let items = match value.as_str().map(text_file::without_mark) {
+        Some(text) if Tree::is_array(text) => structure(value)?,
+        Some(text) => return Ok(setting.split_text(text)?.into()),
         None => value.clone(),
     };
     let items = items.as_array().ok_or(Reason::NotList)?.iter().map(scalar).collect::<Result<Vec<_>, _>>();
-    Ok(items.map_err(|_| Reason::NotList)?.into_iter().filter(|item| !item.is_empty()).collect())
+    let items = items.map_err(|_| Reason::NotList)?;
+    Ok(items.iter().filter(|item| !item.is_empty()).flat_map(|item| setting.split_item(item)).collect())
 }
 
 fn structure(value: &Value) -> Result<Value, Reason> {

@@ -7,6 +7,7 @@ mod dns;
 mod funnel;
 mod fuzz;
 mod keys;
+mod lists;
 mod lookup;
 mod new_replica;
 mod oidc;

@@ -167,7 +167,7 @@ fn waiting_registration(options: &Options, login: &PendingLogin, now: Time) -> P
     const WAITS: &str = "This machine is waiting to join the network.";
     let (id, view) = (&login.id, options.cluster.view());
     let page = Page::new("Node registration", "Node registration").watch(WAITING).html(&node_details(login));
-    let commands = |page| admin_commands(page, options, id);
+    let commands = |page| admin_commands(page, options, login);
     // Show the link to everyone: browsers omit the console's cookie when the user arrives from another site.
     let page = match (options.has_console, has_accounts(options)) {
         (_, true) => page
@@ -187,8 +187,14 @@ fn waiting_registration(options: &Options, login: &PendingLogin, now: Time) -> P
     tailnet::offer_others(page, &view, id)
 }
 
-fn admin_commands(page: Page, options: &Options, id: &AuthId) -> Page {
-    let (program, flag) = (program(), tailnet::flag(options));
+fn admin_commands(page: Page, options: &Options, login: &PendingLogin) -> Page {
+    let (program, flag, id) = (program(), tailnet::flag(options), &login.id);
+    if options.cluster.view().nodes_of_machine(&login.machine_key).next().is_some() {
+        return page
+            .text("This machine is already registered. To approve it with the same user or tags, an administrator can run:")
+            .command(&format!("{program} auth register --auth-id {id}{flag}"))
+            .text("To give it to another user, add --user and that user's name.");
+    }
     page.text(
         "An administrator can approve it with the following command, on any server in the cluster. Replace USERNAME with \
          the user who will own the machine:",

@@ -179,7 +179,13 @@ fn offer_retry(retry: LoginRedirect, error: Option<&str>) -> Option<Response> {
 async fn show_outcome(options: &Options, outcome: CallbackOutcome) -> Response {
     match outcome {
         CallbackOutcome::Confirm(confirmation) => {
-            let page = confirmation_page(options, &confirmation.request, &confirmation.user, &confirmation.token);
+            let page = confirmation_page(
+                options,
+                &confirmation.request,
+                &confirmation.user,
+                confirmation.effect.as_deref(),
+                &confirmation.token,
+            );
             let mut response = page.into_response();
             set_cookie(&mut response, &confirmation.cookie);
             set_cookie(&mut response, &confirmation.reload_cookie);
@@ -202,15 +208,21 @@ async fn show_outcome(options: &Options, outcome: CallbackOutcome) -> Response {
     }
 }
 
-fn confirmation_page(options: &Options, request: &PendingRequest, user: &User, token: &str) -> Page {
+fn confirmation_page(
+    options: &Options,
+    request: &PendingRequest,
+    user: &User,
+    effect: Option<&str>,
+    token: &str,
+) -> Page {
     let view = options.cluster.view();
     let user = user_label(user);
+    let result = effect.unwrap_or("It is added to the network under your account.");
     match request {
         PendingRequest::Login(login) => Page::new("Node registration", "Is this your machine?")
             .html(&node_details(login))
             .text(&format!(
-                "You are logged in as {user}. If you just ran \"tailscale up\" on this machine, add it to the network \
-                 under your account."
+                "You are logged in as {user}. If you just ran \"tailscale up\" on this machine, approve its login. {result}"
             ))
             .form(&format!("/register/confirm/{}", login.id), (TOKEN, token), "Add this machine")
             .note(&format!(

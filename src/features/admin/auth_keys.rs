@@ -1,12 +1,12 @@
 //! Creates and revokes auth keys.
 
-use crate::auth::{self, Principal, members};
+use crate::auth::{self, Permission, Principal, members};
 use crate::error::{OperationError, unexpected};
 use crate::{Options, write};
 use quorumscale_cluster::WriteContext;
 use quorumscale_operations::secret::{Lifetime, NewKey};
 use quorumscale_state::{
-    AuthKeyId, Command, Done, KeyNote, Owner, PreAuthKey, Refused, State as View, Tag, Time, UserId,
+    AuthKeyId, Command, Done, KeyNote, NodeId, Owner, PreAuthKey, Refused, State as View, Tag, Time, UserId,
 };
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -46,6 +46,8 @@ pub enum KeyUser {
     Named(Option<UserId>),
     /// The user of the caller's credential.
     Caller,
+    /// The user or the tags of a node, which the key's machine replaces.
+    OfReplaced(NodeId),
 }
 
 #[derive(Clone, Copy)]
@@ -73,9 +75,10 @@ pub async fn create(
     let (owner, creator) = new.ownership(&view, principal, action)?;
     if principal.member().is_some() {
         new.check_for_member(auth::now(&options.cluster, &view))?;
-    } else if !new.tags.is_empty() {
-        principal.check_tag_assignment(&options.policies.in_force(&view), &new.tags)?;
+    } else if let Owner::Tags(tags) = &owner {
+        principal.check_tag_assignment(&options.policies.in_force(&view), tags)?;
     }
+    let replaces = if let KeyUser::OfReplaced(node) = new.user { Some(node) } else { None };
     let disposable = !new.reusable && principal.grant().is_some();
     let command = |key: &NewKey| Command::CreatePreAuthKey {
         prefix: key.prefix.clone(),
@@ -84,7 +87,7 @@ pub async fn create(
         reusable: new.reusable,
         ephemeral: new.ephemeral,
         expiration: Some(new.expiry.time(key)),
-        note: KeyNote { creator, description: new.description.clone(), disposable },
+        note: KeyNote { creator, description: new.description.clone(), disposable, replaces },
         preapproved: new.preapproved,
     };
     match NewKey::create(&options.cluster, KEY_START, ctx, command).await {
@@ -128,6 +131,7 @@ impl NewAuthKey {
     ) -> Result<(Owner, Option<UserId>), OperationError> {
         let tags = (!self.tags.is_empty()).then(|| Owner::Tags(self.tags.clone()));
         match (principal.member(), tags, self.user) {
+            (_, _, KeyUser::OfReplaced(node)) => Ok((self.replaced_owner(view, principal, action, node)?, None)),
             (Some(_), Some(_), _) => Err(members::tags_refused()),
             (Some(member), None, _) => Ok((Owner::User(member), Some(member))),
             (None, Some(_), KeyUser::Named(Some(user))) if view.user(user).is_none() => {
@@ -145,6 +149,29 @@ impl NewAuthKey {
                 (None, None) => Err(missing_owner()),
             },
         }
+    }
+
+    /// Returns the owner of a node that the caller may replace. That takes the rights to delete the node and to give
+    /// another one its owner.
+    fn replaced_owner(
+        &self,
+        view: &View,
+        principal: &Principal,
+        action: &str,
+        id: NodeId,
+    ) -> Result<Owner, OperationError> {
+        principal.require(&[Permission::ManageNodes])?;
+        principal.require(&[Permission::EditNodes])?;
+        if self.reusable || self.ephemeral || !self.tags.is_empty() {
+            return Err(OperationError::conflict(
+                "a key that replaces a node is used once, and keeps the node as it is: omit reusable, ephemeral and the tags",
+            ));
+        }
+        let node = view.node(id).ok_or_else(|| OperationError::refused(action, &Refused::NodeNotFound))?;
+        if matches!(node.owner, Owner::User(_)) {
+            principal.require(&[Permission::ChangeOwners])?;
+        }
+        Ok(node.owner.clone())
     }
 
     fn check_for_member(&self, now: Time) -> Result<(), OperationError> {

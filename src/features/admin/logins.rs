@@ -1,15 +1,15 @@
 //! Decides pending logins and SSH checks.
 
-use crate::auth::{self, Myself, Principal, members};
+use crate::auth::{self, Myself, Permission, Principal, members};
 use crate::error::{OperationError, unexpected};
 use crate::{Options, write};
 use ipnet::IpNet;
 use quorumscale_cluster::WriteContext;
 use quorumscale_cluster::WriteError;
-use quorumscale_operations::login::{Approval, adopt, permit_takeover};
+use quorumscale_operations::login::{Approval, Intent, Plan, adopt, owner_name, permit_takeover, renewal};
 use quorumscale_state::people::accounts;
 use quorumscale_state::{
-    AuthId, Command, Done, LoginDecision, NodeId, Owner, PendingLogin, Refused, RegisterMethod, SshCheck,
+    AuthId, Command, Done, LoginDecision, Node, NodeId, Owner, PendingLogin, Refused, RegisterMethod, SshCheck,
     State as View, UserId,
 };
 use quorumscale_tailcfg::{CapVer, Hostinfo, MachineKey, NodeKey};
@@ -21,7 +21,9 @@ use std::time::Duration;
 /// The lifetime of a login created by `debug/node`. Real logins have the same lifetime.
 const DEBUG_LOGIN_LIFETIME: Duration = Duration::from_secs(15 * 60);
 
-/// Registers the node of a pending login for a user.
+const ACTION: &str = "registering node";
+
+/// Registers the node of a pending login for a user. Also returns the [effect](Plan::effect) on a registered machine.
 pub async fn register(
     options: &Options,
     principal: &Principal,
@@ -29,8 +31,7 @@ pub async fn register(
     user: &str,
     user_id: Option<UserId>,
     auth_id: AuthId,
-) -> Result<NodeId, OperationError> {
-    const ACTION: &str = "registering node";
+) -> Result<(NodeId, Option<String>), OperationError> {
     // Without a tailnet in its system policy, a client's login starts in the default tailnet.
     if options.cluster.view().tailnet().is_some() {
         let view = options.cluster.linearizable().await?;
@@ -43,21 +44,78 @@ pub async fn register(
     let registrant = |view: &View| find_user(view, principal, user, user_id).ok();
     let permitted = permit_takeover(&options.cluster, &options.policies, &auth_id, registrant).await;
     permitted.map_err(|error| OperationError::write(ACTION, error))?;
+    let mut effect = None;
     let decide = |view: &Arc<View>| {
         let user = find_user(view, principal, user, user_id)?;
         let login = view.login(&auth_id).ok_or_else(|| OperationError::refused(ACTION, &Refused::LoginNotFound))?;
         // Other members request tags through their identity provider's login.
-        let has_account = quorumscale_state::people::accounts::get(view, user).is_some();
-        if principal.member().is_some() && !has_account && !login.hostinfo.request_tags.is_empty() {
+        let may_use_cli = principal.member().is_none() || accounts::get(view, user).is_some();
+        if !may_use_cli && !login.hostinfo.request_tags.is_empty() {
             return Err(members::tags_refused());
         }
-
-        let may_use_cli = principal.member().is_none() || has_account;
+        let intent = if principal.member().is_some() { Intent::Confirm } else { Intent::Assign };
+        let refused = |refused: Refused| OperationError::refused(ACTION, &refused);
+        let plan = Plan::new(&options.policies.in_force(view), view, login, user, intent).map_err(refused)?;
+        if !may_use_cli && matches!(plan.owner, Owner::Tags(_)) {
+            return Err(members::tags_refused());
+        }
+        effect = plan.effect(view);
         let method = if may_use_cli { RegisterMethod::Cli } else { RegisterMethod::Oidc };
-        let approval = Approval { user, method, seed, provider_expiry: None };
-        approval.command(&options.policies, view, login).map_err(|refused| OperationError::refused(ACTION, &refused))
+        let approval = Approval { user, intent, method, seed, provider_expiry: None };
+        approval.command(&options.policies, view, login).map_err(refused)
     };
-    match options.cluster.write_optimistic(&ctx, decide).await? {
+    let node = registered(options.cluster.write_optimistic(&ctx, decide).await?)?;
+    Ok((node, effect))
+}
+
+/// Approves the login of a registered machine, which keeps its user or tags. `node` is required if the result could be
+/// a surprise: the machine has several nodes, or requests other tags.
+pub async fn renew(
+    options: &Options,
+    principal: &Principal,
+    ctx: WriteContext,
+    auth_id: AuthId,
+    node: Option<NodeId>,
+) -> Result<NodeId, OperationError> {
+    principal.require(&[Permission::ManageNodes])?;
+    let decide = |view: &Arc<View>| {
+        let login = view.login(&auth_id).cloned().or_else(|| options.cluster.unassigned_login(&auth_id));
+        let login = login.ok_or_else(|| OperationError::refused(ACTION, &Refused::LoginNotFound))?;
+        node_to_renew(view, &login, node).map(|node| renewal(view, &login, node))
+    };
+    registered(options.cluster.write_optimistic(&ctx, decide).await?)
+}
+
+fn node_to_renew<'v>(view: &'v View, login: &PendingLogin, id: Option<NodeId>) -> Result<&'v Node, OperationError> {
+    let nodes = view.nodes_of_machine(&login.machine_key).filter(|node| id.is_none_or(|id| node.id == id));
+    let nodes: Vec<&Node> = nodes.map(|node| &**node).collect();
+    let describe = |node: &Node| format!("node {} ({}, {})", node.id, node.given_name, owner_name(view, &node.owner));
+    let requested = &login.hostinfo.request_tags;
+    let has_requested_tags = |node: &Node| match &node.owner {
+        Owner::Tags(tags) => requested.iter().all(|text| tags.iter().any(|tag| tag.as_str() == text)),
+        Owner::User(_) => requested.is_empty(),
+    };
+    let problem = match (nodes.as_slice(), id) {
+        (&[node], _) if id.is_some() || has_requested_tags(node) => return Ok(node),
+        (&[], Some(id)) => {
+            format!("node {id} does not belong to the machine that is logging in: choose one of its nodes")
+        }
+        (&[], None) => "this machine is new: choose the user who will own it".to_owned(),
+        (&[node], _) => format!(
+            "{} requests {}: choose that node to keep it as it is, or a user who owns the requested tags",
+            describe(node),
+            requested.join(", ")
+        ),
+        (several, _) => {
+            let all: Vec<_> = several.iter().copied().map(describe).collect();
+            format!("this machine has {}: choose one of them, or a user", all.join(" and "))
+        }
+    };
+    Err(OperationError::conflict(problem))
+}
+
+fn registered(result: Result<Done, WriteError>) -> Result<NodeId, OperationError> {
+    match result {
         Ok(Done::Node(id)) => Ok(id),
         Ok(other) => Err(unexpected(ACTION, &other)),
         Err(error) => Err(OperationError::write(ACTION, error)),

@@ -32,7 +32,7 @@ pub async fn create(
     let view = options.cluster.linearizable().await?;
     check_settings(options, &view, principal, &settings)?;
     let OauthSettings { scopes, tags, description } = settings;
-    let note = KeyNote { creator: principal.user(&view), description, disposable: false };
+    let note = KeyNote { creator: principal.user(&view), description, ..KeyNote::default() };
     let command = |key: &NewKey| Command::CreateOauthClient {
         id: key.prefix.clone(),
         hash: key.hash(),

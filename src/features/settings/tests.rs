@@ -183,8 +183,11 @@ async fn likely_mistakes_are_pointed_out() {
 #[test]
 fn common_spellings_are_accepted() {
     let parsed = |key: &str, value: &str| Setting::find(key).unwrap().parse(&value.into()).unwrap();
-    for list in ["a, b c", "a,b c,", "[a, 'b c']", "a\r\nb c\r\n", "a\rb c", "- a\n- b c", r#"["a", "b c"]"#] {
+    for list in ["[a, 'b c']", "a\r\nb c\r\n", "a\rb c", "- a\n- b c", r#"["a", "b c"]"#] {
         assert_eq!(parsed("oidc.roles.admin", list), json!(["a", "b c"]), "{list:?}");
+    }
+    for list in ["a,b", "a,b,"] {
+        assert_eq!(parsed("oidc.roles.admin", list), json!(["a", "b"]), "{list:?}");
     }
     assert_eq!(parsed("dns.search_domains", ""), json!([]));
     assert_eq!(parsed("cluster.backup.interval", "7d"), "168h");

@@ -53,6 +53,8 @@ pub fn understands(command: &Command) -> bool {
         return false;
     }
     match command {
+        Command::ApproveLogin { user, .. } if *user == UserId::TAGGED_DEVICES => return false,
+        Command::CreatePreAuthKey { note, .. } if note.replaces.is_some() => return false,
         Command::EditLogStream { edit: LogStreamEdit::Seal { .. } } => return false,
         Command::EditLogStream { edit: LogStreamEdit::Set(config) } if !config.sealed_url.is_empty() => return false,
         _ => {}

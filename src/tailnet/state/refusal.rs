@@ -196,6 +196,12 @@ pub enum NodeConflict {
         "this login was superseded, because its machine has joined or started another: use the machine's newest link"
     )]
     SupersededLogin,
+    #[error("node {0} is a WireGuard peer or a Funnel ingress, so an auth key cannot replace it: choose another node")]
+    NotReplaceable(NodeId),
+    #[error("node {0}, which this auth key replaces, was deleted or has a different owner or tags: create a new key")]
+    ReplacedNodeChanged(NodeId),
+    #[error("this machine is already registered as {0}: delete that node before it replaces another")]
+    ReplacementIsRegistered(String),
     #[error("members can only change their own nodes, auth keys and sessions: ask an admin")]
     NotOwnResource,
     #[error("{node} is already approved: to revoke its access, run \"quorumscale nodes approve -i {id} --revoke\"")]
@@ -245,6 +251,10 @@ pub enum UserConflict {
     ProvidedRole { user: String, role: String },
     #[error("you cannot approve your own request: ask another admin")]
     OwnRequest,
+    #[error(
+        "you cannot demote yourself, because {0} is the last admin who can sign in: make someone else an admin first"
+    )]
+    LastAdmin(String),
     #[error("request {0} is no longer pending")]
     RequestNotPending(u64),
     #[error("request {0} is already closed")]

@@ -212,3 +212,29 @@ async fn expired_machine_keeps_its_owner() {
     browser.shows("laptop has joined as bob", PAGE_TIMEOUT).await;
     assert_eq!(cluster.nodes(1).len(), 1);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn tagged_machine_changes_owner_only_after_a_question() {
+    let cluster = Cluster::start(1).await;
+    let ann = cluster.create_user(1, "ann");
+    cluster.set_policy(1, r#"{"tagOwners": {"tag:router": ["ann@"]}}"#);
+    let router = Tailscaled::start().await;
+    router.join(&cluster.url(1), "router", &cluster.cli(1, "preauthkeys create --tags tag:router"), &[]);
+    cluster.cli(1, "nodes expire router");
+    let _login = router.start_up(&cluster.url(1), &["--hostname=router", "--force-reauth"]);
+    let browser = signed_in(&cluster, 1, "admin").await;
+    open_page(&browser, "#/approve").await;
+    browser.shows("Logging in again", PAGE_TIMEOUT).await;
+    browser.click("[aria-label='Approve the login of router']").await;
+    browser.shows("This machine belongs to tag:router", PAGE_TIMEOUT).await;
+    browser.until("document.querySelector('#field-user').value === 'keep'", PAGE_TIMEOUT).await;
+    browser.fill("#field-user", &ann).await;
+    browser.click("dialog[open] button.main").await;
+    browser.shows("changes from tag:router to ann", PAGE_TIMEOUT).await;
+    browser.key("Escape").await;
+    browser.hides("changes from tag:router to ann", PAGE_TIMEOUT).await;
+    browser.fill("#field-user", "keep").await;
+    browser.click("dialog[open] button.main").await;
+    browser.shows("router has joined as tag:router", PAGE_TIMEOUT).await;
+    assert_eq!((cluster.nodes(1).len(), &cluster.nodes(1)[0]["tags"]), (1, &json!(["tag:router"])));
+}

@@ -70,13 +70,13 @@ async fn checklist_leads_to_a_restorable_backup() {
 
 async fn download_a_backup(cluster: &Cluster, browser: &Chromium) {
     browser.press("Download a backup").await;
-    browser.fill("#field-passphrase", "correct horse").await;
+    browser.fill("#field-passphrase", " correct horse ").await;
     browser.fill("#field-confirmation", "wrong horse").await;
     browser.press("Download").await;
     browser.shows("The passphrases do not match", PAGE_TIMEOUT).await;
-    browser.fill("#field-confirmation", "correct horse").await;
+    browser.fill("#field-confirmation", " correct horse ").await;
     browser.press("Download").await;
-    let (file, passphrase) = (cluster.file("manual.snapshot", ""), cluster.file("passphrase", "correct horse"));
+    let (file, passphrase) = (cluster.file("manual.snapshot", ""), cluster.file("passphrase", " correct horse "));
     std::fs::write(&file, browser.downloaded(".snapshot").await).expect("a copy");
     cluster.ok(1, &["cluster", "snapshot", "inspect", &file, "--passphrase-file", &passphrase]);
 }

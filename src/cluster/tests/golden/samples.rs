@@ -522,7 +522,7 @@ fn after(command: &Command) -> Option<Command> {
             hash: SecretHash::of("client"),
             scopes: BTreeSet::from(["auth_keys".parse().unwrap(), "devices:core:read".parse().unwrap()]),
             tags: tags(),
-            note: KeyNote { creator: Some(UserId(1)), description: "Terraform".into(), disposable: false },
+            note: KeyNote { creator: Some(UserId(1)), description: "Terraform".into(), ..KeyNote::default() },
         },
         Command::CreateOauthClient { .. } => Command::DeleteOauthClient { id: "445566ccddee".into() },
         Command::DeleteOauthClient { .. } => Command::RevokePreAuthKey { id: AuthKeyId(1) },

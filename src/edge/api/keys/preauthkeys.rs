@@ -51,10 +51,13 @@ struct PreAuthKeysAnswer {
 
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase")]
-// The key's nodes need an owner: either tags or a user.
+// The key's nodes need an owner: tags, a user, or that of a replaced node.
 #[schemars(extend(
     "if" = {"required": ["aclTags"], "properties": {"aclTags": {"type": "array", "minItems": 1}}},
-    "else" = {"required": ["user"], "properties": {"user": formats::nonzero_id()}},
+    "else" = {"anyOf": [
+        {"required": ["user"], "properties": {"user": formats::nonzero_id()}},
+        {"required": ["replaces"], "properties": {"replaces": formats::nonzero_id()}},
+    ]},
 ))]
 struct CreateKey {
     /// The ID of the user who will own the key's nodes. For a tagged key, the ID of its creator.
@@ -75,6 +78,10 @@ struct CreateKey {
     /// A single line that describes the key's purpose.
     #[schemars(regex(pattern = r"^[^\x00-\x1f\x7f-\x9f]*$"), length(max = KeyNote::MAX_DESCRIPTION))]
     description: String,
+    /// The ID of a node that the key's machine replaces. The node keeps its user or tags, name, addresses, routes and
+    /// attributes. Cannot be combined with `user`, `aclTags`, `reusable` or `ephemeral`.
+    #[schemars(with = "formats::IdOrEmpty")]
+    replaces: String,
 }
 
 #[derive(Default, Deserialize, JsonSchema)]
@@ -104,7 +111,7 @@ async fn create(
     ctx: WriteContext,
     Body(body): Body<CreateKey>,
 ) -> Result<Json<PreAuthKeyAnswer>, OperationError> {
-    let CreateKey { user, reusable, ephemeral, preapproved, expiration, acl_tags, description } = body;
+    let CreateKey { user, reusable, ephemeral, preapproved, expiration, acl_tags, description, replaces } = body;
     let user = match principal.member() {
         Some(member) => Some(members::require_self(&options.cluster.view(), member, &user)?),
         None if user.is_empty() => None,
@@ -115,7 +122,14 @@ async fn create(
         Some(_) => members::tags_refused(),
         None => OperationError::bad_request("invalid tag").because(error),
     })?;
-    let (user, expiry) = (KeyUser::Named(user), KeyExpiry::At(expiration));
+    let user = match user {
+        _ if replaces.is_empty() => KeyUser::Named(user),
+        Some(_) if principal.member().is_none() => {
+            return Err(OperationError::conflict("a key that replaces a node keeps the node's owner: omit the user"));
+        }
+        _ => KeyUser::OfReplaced(id("invalid node id", &replaces)?),
+    };
+    let expiry = KeyExpiry::At(expiration);
     let new = NewAuthKey { user, tags, reusable, ephemeral, preapproved, description, expiry };
     let (key, created) = auth_keys::create(&options, &principal, ctx, "creating pre-auth key", new).await?;
     let rendered = render::pre_auth_key(&options.cluster.view(), &created);

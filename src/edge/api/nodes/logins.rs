@@ -1,6 +1,6 @@
 //! Registers, approves and rejects pending logins.
 
-use super::NodeAnswer;
+use super::{NodeAnswer, NodeJson};
 use crate::rest::body::Body;
 use crate::rest::json::Json;
 use crate::rest::operation::Operation;
@@ -15,9 +15,9 @@ use quorumscale_admin::error::OperationError;
 use quorumscale_admin::nodes::routes;
 use quorumscale_admin::{formats, logins};
 use quorumscale_cluster::WriteContext;
-use quorumscale_state::{AuthId, Refused, UserId};
+use quorumscale_state::{AuthId, NodeId, Refused, UserId};
 use schemars::JsonSchema;
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
 /// Returns the operations on pending logins.
@@ -33,7 +33,7 @@ pub fn operations() -> Vec<Operation> {
         .audits(&["login.approve"])
         .description(
             "The node belongs to the user, unless it requested tags. In that case, the user must own all of \
-                 those tags.",
+                 those tags. Without a user, a machine that is already registered keeps its user or tags.",
         )
         .needs(Permission::RegisterNodes),
         operation!(V1::authApprove, post, "/auth/approve", "Approves a pending login or SSH session", approve)
@@ -57,9 +57,11 @@ pub fn operations() -> Vec<Operation> {
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase")]
 struct Register {
-    /// The name of the user to register the node for.
-    #[schemars(length(min = 1))]
+    /// The name of the user to register the node for. Omit it to keep the owner of a registered machine.
     user: String,
+    /// The node that keeps its owner. Required instead of `user` if the machine has several, or requests other tags.
+    #[schemars(with = "formats::IdOrEmpty")]
+    node_id: String,
     /// The user's ID, which selects one of several users with that name.
     #[schemars(with = "formats::IdOrEmpty")]
     user_id: String,
@@ -88,14 +90,31 @@ struct Decide {
     auth_id: String,
 }
 
+/// The node that a login registered.
+#[derive(JsonSchema, Serialize)]
+struct Registered {
+    node: NodeJson,
+    /// What happened to a machine that was already registered. Omitted if it only logged in again.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    effect: Option<String>,
+}
+
 async fn auth_register(
     State(options): State<Arc<Options>>,
     principal: Principal,
     ctx: WriteContext,
     Body(body): Body<Register>,
-) -> Result<Json<NodeAnswer>, OperationError> {
+) -> Result<Json<Registered>, OperationError> {
     let user_id = if body.user_id.is_empty() { None } else { Some(id("invalid user id", &body.user_id)?) };
-    register(&options, &principal, ctx, &body.user, user_id, &body.auth_id).await
+    let node: Option<NodeId> = if body.node_id.is_empty() { None } else { Some(id("invalid node id", &body.node_id)?) };
+    if !body.user.is_empty() || user_id.is_some() || principal.member().is_some() {
+        if node.is_some() {
+            return Err(OperationError::conflict("only an admin can choose a node, and not together with a user"));
+        }
+        return register(&options, &principal, ctx, &body.user, user_id, &body.auth_id).await;
+    }
+    let node = logins::renew(&options, &principal, ctx, login_id(&body.auth_id)?, node).await?;
+    registered(&options, node, None)
 }
 
 /// Handles the legacy endpoint, which takes query parameters. The registration page shows this form.
@@ -104,7 +123,7 @@ async fn node_register(
     principal: Principal,
     ctx: WriteContext,
     Query(login): Query<RegisterByKey>,
-) -> Result<Json<NodeAnswer>, OperationError> {
+) -> Result<Json<Registered>, OperationError> {
     register(&options, &principal, ctx, &login.user, None, &login.key).await
 }
 
@@ -115,11 +134,18 @@ async fn register(
     user: &str,
     user_id: Option<UserId>,
     auth_id: &str,
-) -> Result<Json<NodeAnswer>, OperationError> {
-    let auth_id =
-        auth_id.parse::<AuthId>().map_err(|error| OperationError::bad_request("registering node").because(error))?;
-    let id = logins::register(options, principal, ctx, user, user_id, auth_id).await?;
-    NodeAnswer::of(&options.cluster.view(), id)
+) -> Result<Json<Registered>, OperationError> {
+    let (node, effect) = logins::register(options, principal, ctx, user, user_id, login_id(auth_id)?).await?;
+    registered(options, node, effect)
+}
+
+fn login_id(text: &str) -> Result<AuthId, OperationError> {
+    text.parse::<AuthId>().map_err(|error| OperationError::bad_request("registering node").because(error))
+}
+
+fn registered(options: &Options, id: NodeId, effect: Option<String>) -> Result<Json<Registered>, OperationError> {
+    let Json(NodeAnswer { node }) = NodeAnswer::of(&options.cluster.view(), id)?;
+    Ok(Json(Registered { node, effect }))
 }
 
 async fn decide(

@@ -5,16 +5,17 @@ use crate::rest::json::Json;
 use crate::rest::operation::Operation;
 use crate::rest::query::Query;
 use crate::rest::render;
-use crate::rest::request::ReadState;
+use crate::rest::request::{self, ReadState};
 use crate::route::operation;
 use crate::{Options, types};
 use axum::extract::State;
 use quorumscale_admin::auth::{Permission, Principal};
 use quorumscale_admin::error::OperationError;
 use quorumscale_admin::formats;
+use quorumscale_operations::login::{Intent, Plan};
 use quorumscale_state::joining::superseded;
 use quorumscale_state::{
-    AuthId, LoginDecision, Node, NodeId, Owner, PendingLogin, SshCheck, SshVerdict, State as View, Time,
+    AuthId, LoginDecision, Node, NodeId, Owner, PendingLogin, SshCheck, SshVerdict, State as View, Time, UserId,
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -78,6 +79,9 @@ struct Selector {
     /// The last path segment of the login URL.
     #[schemars(with = "formats::AuthId", length(min = 1))]
     auth_id: String,
+    /// The user for whom `effect` is described. Ignored for members, who approve logins as themselves.
+    #[schemars(with = "formats::IdOrEmpty")]
+    user_id: String,
 }
 
 /// A login or an SSH session, and the decision about it.
@@ -85,6 +89,10 @@ struct Selector {
 #[serde(rename_all = "camelCase")]
 pub struct AuthStatus {
     auth: types::PendingAuth,
+    /// What approving a pending login for the user does to a machine that is already registered. Omitted if it only
+    /// logs in again.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    effect: Option<String>,
     /// For a pending login, the node that its machine already has, if the caller may view it.
     #[serde(skip_serializing_if = "Option::is_none")]
     existing_node: Option<NodeJson>,
@@ -107,11 +115,20 @@ enum AuthDecision {
 async fn status(
     State(options): State<Arc<Options>>,
     principal: Principal,
-    Query(Selector { auth_id }): Query<Selector>,
+    Query(Selector { auth_id, user_id }): Query<Selector>,
     ReadState(view): ReadState,
 ) -> Result<Json<AuthStatus>, OperationError> {
     let id: AuthId = auth_id.parse().map_err(|error| OperationError::bad_request("invalid auth id").because(error))?;
-    status_of(&options, &view, &id, principal.member())
+    let Json(mut status) = status_of(&options, &view, &id, principal.member())?;
+    if principal.member().is_none() && !user_id.is_empty() {
+        status.effect = effect(&options, &view, &id, request::id("invalid user id", &user_id)?, Intent::Assign);
+    }
+    Ok(Json(status))
+}
+
+fn effect(options: &Options, view: &View, id: &AuthId, user: UserId, intent: Intent) -> Option<String> {
+    let login = view.login(id).filter(|login| login.verdict == LoginDecision::Waiting)?;
+    Plan::new(&options.policies.in_force(view), view, login, user, intent).ok()?.effect(view)
 }
 
 /// A member sees no SSH checks, and only their own nodes.
@@ -119,7 +136,7 @@ pub fn status_of(
     options: &Options,
     view: &View,
     id: &AuthId,
-    member: Option<quorumscale_state::UserId>,
+    member: Option<UserId>,
 ) -> Result<Json<AuthStatus>, OperationError> {
     let now = Time::cluster_now().max(view.clock());
     if let Some(check) = view.ssh_check(id).filter(|check| member.is_none() && now < check.deadline) {
@@ -130,6 +147,7 @@ pub fn status_of(
         };
         return Ok(Json(AuthStatus {
             auth: render_check(view, check),
+            effect: None,
             existing_node: None,
             node: None,
             status,
@@ -152,7 +170,8 @@ pub fn status_of(
     let existing_node =
         node_of_login(view, login).filter(|_| login.verdict == LoginDecision::Waiting).and_then(visible);
     let (node, superseded) = (node.and_then(|node| visible(node)), superseded::contains(view, id));
-    Ok(Json(AuthStatus { auth: render_login(login), existing_node, node, status, superseded }))
+    let effect = member.and_then(|member| effect(options, view, id, member, Intent::Confirm));
+    Ok(Json(AuthStatus { auth: render_login(login), effect, existing_node, node, status, superseded }))
 }
 
 /// Returns the node that a login most likely renews. A machine can have one node for each user.

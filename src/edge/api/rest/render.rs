@@ -35,6 +35,7 @@ pub fn pre_auth_key(view: &State, key: &PreAuthKey) -> types::PreAuthKey {
         id: key.id.to_string(),
         key: format!("{}{}-***", crate::keys::preauthkeys::KEY_START, key.prefix),
         preapproved: key.preapproved,
+        replaces: key.note.replaces.map(|node| node.to_string()),
         reusable: key.reusable,
         used: key.used,
         user: user_id.and_then(|id| view.user(id)).map(|owner| user(owner)),

@@ -1,6 +1,8 @@
 //! Pending logins.
 
 use super::*;
+use crate::callers::{text, token};
+use quorumscale_state::{ProviderUser, Role};
 
 const UNKNOWN_AUTH_ID: &str = "hskey-authreq-0123456789abcdef01234567";
 
@@ -96,4 +98,128 @@ async fn pending_login_lookup_by_id() {
     assert_eq!(lookup(UNKNOWN_AUTH_ID).await, json!([]));
     let (status, reason) = world.error("GET", "/auth?authId=laptop", Value::Null).await;
     assert!(status == 400 && reason.contains("invalid auth id"), "{status} {reason}");
+}
+
+/// Starts a login on the machine of an existing node.
+async fn log_in_again(world: &World, node: NodeId, tags: &[&str]) -> AuthId {
+    let template = world.login("router", tags).await;
+    let view = world.cluster.view();
+    let (id, machine_key) = (AuthId::generate(), view.node(node).unwrap().machine_key);
+    let login = PendingLogin { id: id.clone(), machine_key, ..PendingLogin::clone(view.login(&template).unwrap()) };
+    world.cluster.write(Command::StartLogin(login)).await.unwrap();
+    id
+}
+
+fn server_tag() -> Owner {
+    Owner::Tags(["tag:server".parse().unwrap()].into())
+}
+
+#[tokio::test]
+async fn approval_keeps_tags_unless_it_names_a_user() {
+    let world = World::new();
+    let alice = world.user("alice").await;
+    world.policy().await;
+    let node = world.join("router", server_tag()).await;
+    let owner = || world.cluster.view().node(node).unwrap().owner.clone();
+
+    let login = log_in_again(&world, node, &[]).await;
+    let kept = world.ok("POST", "/auth/register", json!({"authId": login.as_str()})).await;
+    assert_eq!((&kept["node"]["id"], &kept["effect"], owner()), (&json!("1"), &Value::Null, server_tag()));
+
+    let login = log_in_again(&world, node, &["tag:web"]).await;
+    let (status, error) = world.error("POST", "/auth/register", json!({"authId": login.as_str()})).await;
+    assert!(status == 409 && error.contains("requests tag:web"), "{error}");
+    world.ok("POST", "/auth/register", json!({"authId": login.as_str(), "nodeId": "1"})).await;
+    assert_eq!(owner(), server_tag());
+
+    let login = log_in_again(&world, node, &[]).await;
+    let shown = world.ok("GET", &format!("/auth/status?authId={login}&userId={alice}"), Value::Null).await;
+    assert!(text(&shown, "/effect").contains("from tag:server to alice"), "{shown}");
+    let changed = world.ok("POST", "/auth/register", json!({"authId": login.as_str(), "user": "alice"})).await;
+    assert_eq!((&changed["effect"], owner()), (&shown["effect"], Owner::User(alice)));
+    assert_eq!(world.cluster.view().node_count(), 1);
+}
+
+#[tokio::test]
+async fn approval_without_a_user_refuses_new_machines_and_disabled_owners() {
+    let world = World::new();
+    let alice = world.user("alice").await;
+    let node = world.join("router", Owner::User(alice)).await;
+    world.cluster.write(Command::SetUserDisabled { user: alice, disabled: true }).await.unwrap();
+    let before = world.cluster.view().node(node).unwrap().node_key;
+    for (login, expected) in
+        [(log_in_again(&world, node, &[]).await, "alice is disabled"), (world.login("phone", &[]).await, "is new")]
+    {
+        let (status, error) = world.error("POST", "/auth/register", json!({"authId": login.as_str()})).await;
+        assert!(status == 409 && error.contains(expected), "{error}");
+    }
+    let view = world.cluster.view();
+    assert_eq!((view.node_count(), view.node(node).unwrap().node_key), (1, before));
+}
+
+#[tokio::test]
+async fn replacement_key_needs_the_rights_to_delete_and_retag() {
+    let world = World::new();
+    let alice = world.user("alice").await;
+    world.policy().await;
+    world.join("router", server_tag()).await;
+    world.join("laptop", Owner::User(alice)).await;
+    let admin = world.api_key(json!({})).await;
+    let (api, both) = (world.network(), json!(["auth_keys", "devices:core"]));
+    for (scopes, tag, node, status) in [
+        (&json!(["auth_keys"]), "tag:server", "1", 403),
+        (&both, "tag:web", "1", 403),
+        (&both, "tag:server", "2", 403),
+        (&both, "tag:server", "1", 200),
+    ] {
+        let body = json!({"keyType": "client", "scopes": scopes, "tags": [tag]});
+        let client = admin.ok(&api, "POST", "/api/v2/tailnet/-/keys", body).await;
+        let caller = token(&api, &text(&client, "/key")).await.unwrap();
+        let response = caller.call(&api, "POST", "/preauthkey", json!({"replaces": node})).await;
+        assert_eq!(response.status, status, "{scopes} with {tag} for node {node}");
+    }
+    let member = world.session_of(alice).await.unwrap();
+    assert_eq!(member.call(&api, "POST", "/preauthkey", json!({"replaces": "2"})).await.status, 403);
+    assert_eq!(world.error("POST", "/preauthkey", json!({"replaces": "1", "reusable": true})).await.0, 409);
+}
+
+#[tokio::test]
+async fn replacement_key_works_once_and_only_for_the_same_tags() {
+    let world = World::new();
+    world.user("alice").await;
+    world.policy().await;
+    let node = world.join("router", server_tag()).await;
+    let create = async || text(&world.ok("POST", "/preauthkey", json!({"replaces": "1"})).await, "/preAuthKey/key");
+    let (first, second) = (create().await, create().await);
+    assert_eq!(world.log_in(7, &first).await.unwrap(), Done::Node(node));
+    assert!(world.log_in(8, &first).await.is_err());
+    world.ok("POST", "/node/1/tags", json!({"tags": ["tag:web"]})).await;
+    assert!(world.log_in(8, &second).await.is_err());
+    let view = world.cluster.view();
+    let replaced = view.node(node).unwrap();
+    assert_eq!((replaced.machine_key, replaced.given_name.as_str()), (MachineKey([7; 32]), "router"));
+    assert_eq!(view.node_count(), 1);
+}
+
+#[tokio::test]
+async fn last_admin_cannot_demote_themselves() {
+    let world = World::new();
+    let (alice, api) = (world.user("alice").await, world.network());
+    world.set_access(alice, Role::Admin, false).await;
+    let session = world.session_of(alice).await.unwrap();
+    let (status, error) = session.call(&api, "PUT", "/roles/1", json!({"role": "auditor"})).await.problem();
+    assert!(status == 409 && error.contains("last admin"), "{error}");
+    assert_eq!(world.cluster.view().user(alice).unwrap().access.role, Role::Admin);
+    let carol = ProviderUser {
+        provider_id: "https://id.example.com/1".into(),
+        name: Some("carol".into()),
+        display_name: String::new(),
+        email: None,
+        profile_pic_url: String::new(),
+        shares_name: false,
+    };
+    let Ok(Done::User(carol)) = world.cluster.write(Command::PutProviderUser(carol)).await else { panic!("no user") };
+    world.set_access(carol.id, Role::Admin, false).await;
+    session.ok(&api, "PUT", "/roles/1", json!({"role": "auditor"})).await;
+    assert_eq!(world.cluster.view().user(alice).unwrap().access.role, Role::Auditor);
 }

@@ -17,6 +17,9 @@ pub struct PreAuthKey {
     /// Whether the key's nodes skip approval. Absent if false.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub preapproved: bool,
+    /// The ID of the node that the key's machine replaces. Absent for other keys.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub replaces: Option<String>,
     pub reusable: bool,
     pub used: bool,
     pub user: Option<User>,

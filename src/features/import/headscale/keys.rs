@@ -143,7 +143,7 @@ fn note(row: &Row, users: &BTreeSet<UserId>) -> Result<KeyNote, ValueError> {
     let creator = row.reference("user_id")?.map(UserId).filter(|user| users.contains(user));
     let text = row.text("description")?;
     let on_one_line = text.chars().map(|c| if c.is_control() { ' ' } else { c });
-    Ok(KeyNote { creator, description: on_one_line.take(KeyNote::MAX_DESCRIPTION).collect(), disposable: false })
+    Ok(KeyNote { creator, description: on_one_line.take(KeyNote::MAX_DESCRIPTION).collect(), ..KeyNote::default() })
 }
 
 fn pre_auth_key(row: &Row, users: &BTreeSet<UserId>) -> Result<Decision<PreAuthKey, u64>, ValueError> {

@@ -1,6 +1,7 @@
 //! The last step of a login: the user sees the machine or the SSH session, and approves it.
 
 use super::*;
+use quorumscale_operations::login::{Intent, Plan};
 use quorumscale_state::AuditAuthor;
 
 /// The request that a confirmation page shows.
@@ -13,6 +14,8 @@ pub enum PendingRequest {
 pub struct Confirmation {
     pub request: PendingRequest,
     pub user: User,
+    /// The effect of a login on a machine that is already registered.
+    pub effect: Option<String>,
     /// The token that the form must submit.
     pub token: String,
     pub cookie: Cookie,
@@ -68,10 +71,17 @@ impl Oidc {
         if !is_waiting {
             return Ok(CallbackOutcome::Decided(id));
         }
+        let effect = match &request {
+            PendingRequest::Login(login) => {
+                let plan = Plan::new(&self.environment.policies.in_force(&view), &view, login, user, Intent::Confirm);
+                plan.ok().and_then(|plan| plan.effect(&view))
+            }
+            PendingRequest::SshCheck(_) => None,
+        };
         let user = User::clone(view.user(user).ok_or(LoginError::Gone)?);
         let cookie = self.cookie(&self.confirmations, &attempt, confirm_path(&id), true);
         let reload_cookie = self.reload_cookie(callback, &token);
-        Ok(CallbackOutcome::Confirm(Box::new(Confirmation { request, user, token, cookie, reload_cookie })))
+        Ok(CallbackOutcome::Confirm(Box::new(Confirmation { request, user, effect, token, cookie, reload_cookie })))
     }
 
     pub(super) fn confirmation_token(
@@ -155,7 +165,13 @@ impl Oidc {
                 user => user.id,
             };
             let login = self.login(view, &confirmation.id)?;
-            let approval = Approval { user, method: RegisterMethod::Oidc, seed, provider_expiry: confirmation.expiry };
+            let approval = Approval {
+                user,
+                intent: Intent::Confirm,
+                method: RegisterMethod::Oidc,
+                seed,
+                provider_expiry: confirmation.expiry,
+            };
             Ok::<_, LoginError>(approval.command(&self.environment.policies, view, &login)?)
         };
         let origin = origin(&confirmation.provider_id, ip);

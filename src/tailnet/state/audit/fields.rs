@@ -58,11 +58,15 @@ pub(crate) fn attributes(attributes: &posture::PostureAttributes) -> Value {
 
 pub(crate) fn auth_key(key: &PreAuthKey) -> Value {
     let (user, tags) = user_and_tags(&key.owner);
-    json!({
+    let mut fields = json!({
         "description": key.note.description, "ephemeral": key.ephemeral, "expiry": time(key.expiration),
         "preapproved": key.preapproved, "reusable": key.reusable, "revoked": time(key.revoked), "tags": tags,
         "user": user,
-    })
+    });
+    if let Some(node) = key.note.replaces {
+        fields["replaces"] = format!("node {node}").into();
+    }
+    fields
 }
 
 pub(crate) fn api_key(key: &ApiKey) -> Value {

@@ -2,7 +2,7 @@
 
 use super::disposable_keys;
 use crate::apply::Transaction;
-use crate::login::self_service;
+use crate::login::{replacement, self_service};
 use crate::people::assets::AssetId;
 use crate::people::issuance;
 use crate::table::{ApiKeys, AuthKeyUses, PreAuthKeys};
@@ -181,6 +181,7 @@ pub(crate) fn create_pre_auth_key(
         revoked: None,
         preapproved: kind.preapproved,
     };
+    replacement::check_new_key(txn, &key)?;
     if key.is_self_service() {
         self_service::make_room_for_key(txn, &key)?;
     }

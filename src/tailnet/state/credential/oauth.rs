@@ -3,7 +3,7 @@
 use crate::apply::Transaction;
 use crate::audit::event::{AuditEvent, Subject};
 use crate::table::{OauthClientUpdates, OauthClients};
-use crate::{AuditTarget, Done, KeyHash, Outcome, Refused, Scope, State, Tag, Time, UserId, audit};
+use crate::{AuditTarget, Done, KeyHash, NodeId, Outcome, Refused, Scope, State, Tag, Time, UserId, audit};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -59,7 +59,8 @@ impl State {
 }
 
 /// Descriptive metadata for a key. It affects behavior only for auth keys, where the creator determines whose personal
-/// node a tagged key can convert and whether the key is self-service, and a disposable key is deleted automatically.
+/// node a tagged key can convert and whether the key is self-service, a disposable key is deleted automatically, and
+/// a key can replace a node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct KeyNote {
@@ -73,6 +74,9 @@ pub struct KeyNote {
     /// one for each node and never deletes it, so the cluster does.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub disposable: bool,
+    /// The node that the machine becomes when it joins with this auth key.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub replaces: Option<NodeId>,
 }
 
 impl KeyNote {

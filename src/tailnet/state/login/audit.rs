@@ -4,7 +4,7 @@ use crate::apply::Transaction;
 use crate::audit::event::AuditEvent;
 use crate::node::audit::with_owner;
 use crate::table::Nodes;
-use crate::{Actor, Command, Done};
+use crate::{Actor, Command, Done, UserId};
 
 pub(crate) fn describe(txn: &Transaction, command: &Command, done: &Done) -> Option<AuditEvent> {
     Some(match (command, done) {
@@ -21,7 +21,8 @@ pub(crate) fn describe(txn: &Transaction, command: &Command, done: &Done) -> Opt
                 .on_behalf_of(Actor::of_owner(&node.owner))
         }
         (Command::ApproveLogin { user, .. }, Done::Node(id)) => {
-            with_owner(txn, "login.approve", *id, &txn.node(*id)?.owner).on_behalf_of(Actor::Member(*user))
+            let event = with_owner(txn, "login.approve", *id, &txn.node(*id)?.owner);
+            if *user == UserId::TAGGED_DEVICES { event } else { event.on_behalf_of(Actor::Member(*user)) }
         }
         (Command::DecideLogin { auth_id, approve }, _) => {
             let login = txn.before().login(auth_id)?;

@@ -1,7 +1,7 @@
 //! Logins with an auth key (docs/contributing/protocol.md, "Auth keys").
 
-use super::register;
 use super::register::{AddressSeed, JoiningMachine, Registrant, RegistrationOptions};
+use super::{register, replacement};
 use crate::apply::Transaction;
 use crate::table::PreAuthKeys;
 use crate::{
@@ -22,7 +22,9 @@ pub(crate) fn log_in(txn: &mut Transaction, prefix: &str, hash: &SecretHash, reg
     let is_new_node_key = holder.is_none();
     let active = holder.filter(|node| !node.is_expired(txn.now()));
     let key = match (valid_key(txn, prefix, hash), &active) {
-        (Ok(key), Some(node)) if was_transferred(node, &key) || is_foreign(node, &key) => {
+        (Ok(key), Some(node))
+            if key.note.replaces.is_none() && (was_transferred(node, &key) || is_foreign(node, &key)) =>
+        {
             return keep_node(txn, node, &machine);
         }
         (Ok(key), _) => key,
@@ -30,6 +32,14 @@ pub(crate) fn log_in(txn: &mut Transaction, prefix: &str, hash: &SecretHash, reg
         (Err(Refused::AuthKeyUsed), None) if is_new_node_key => return retry(txn, prefix, hash, registration),
         (Err(refused), None) => return Err(refused),
     };
+    if let Some(id) = key.note.replaces {
+        replacement::replace(txn, id, &key, registration)?;
+        consume_key(txn, &key);
+        if is_new_node_key {
+            login::retry::allow(txn, id, &key);
+        }
+        return Ok(Done::Node(id));
+    }
     let existing = node_for_key(txn, registration, &key)?;
     register::check_node_key(txn, registration.node_key, registration.machine_key, existing.as_deref())?;
     let Some(node) = existing else {

@@ -8,6 +8,7 @@ pub(crate) mod audit;
 pub(crate) mod former_url;
 pub(crate) mod key_login;
 pub(crate) mod register;
+pub(crate) mod replacement;
 pub(crate) mod retry;
 pub(crate) mod self_service;
 
@@ -152,7 +153,7 @@ fn start_within(txn: &mut Transaction, login: &PendingLogin, per_source: usize, 
     Ok(Done::Nothing)
 }
 
-/// The parameters of an approved login.
+/// The parameters of an approved login. `user` is [`UserId::TAGGED_DEVICES`] if an admin renews a tagged node as it is.
 pub(crate) struct Approval<'a> {
     pub user: UserId,
     pub owner: &'a Owner,
@@ -175,11 +176,14 @@ pub(crate) fn approve(txn: &mut Transaction, id: &AuthId, approval: Approval) ->
         Owner::Tags(tags) if tags.is_empty() => return Err(Refused::NoTags),
         Owner::Tags(_) => true,
     };
-    if txn.user(approval.user).is_none() || !owner_exists {
+    let existing = node_for_login(txn, &login, &approval);
+    let keeps_tags = txn.has_current_rules()
+        && approval.user == UserId::TAGGED_DEVICES
+        && existing.as_ref().is_some_and(|node| node.owner == *approval.owner);
+    if !owner_exists || (txn.user(approval.user).is_none() && !keeps_tags) {
         return Err(Refused::UserNotFound);
     }
     user::check_enabled(txn, approval.user)?;
-    let existing = node_for_login(txn, &login, &approval);
     register::check_node_key(txn, login.node_key, login.machine_key, existing.as_deref())?;
     let machine = JoiningMachine {
         node_key: login.node_key,

@@ -18,7 +18,9 @@ pub(super) fn record(txn: &mut Transaction, command: Option<&Command>, done: &Do
                 previous_release::copy_person(txn, &AssetId::AuthKey(key.id), user);
             }
         }
-        (Some(Command::ApproveLogin { user, .. }), Done::Node(node)) => record_node(txn, *node, Some(*user)),
+        (Some(Command::ApproveLogin { user, .. }), Done::Node(node)) => {
+            record_node(txn, *node, (*user != UserId::TAGGED_DEVICES).then_some(*user));
+        }
         (Some(Command::RegisterWithKey { prefix, .. }), Done::Node(node)) => {
             let creator = txn.pre_auth_key_by_prefix(prefix).and_then(|key| of_auth_key(txn, key).or(key.note.creator));
             record_node(txn, *node, creator);

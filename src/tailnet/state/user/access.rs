@@ -1,6 +1,9 @@
 //! User groups and roles.
 
-use crate::{Node, Owner, Role, State, Time, UserId};
+use crate::apply::Transaction;
+use crate::people::{accounts, issuance};
+use crate::table::Users;
+use crate::{Credential, Issuer, Node, Owner, Refused, Role, State, Time, User, UserConflict, UserId};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -84,4 +87,29 @@ impl State {
     pub fn refresh_tokens(&self) -> impl Iterator<Item = (UserId, &Arc<RefreshToken>)> + '_ {
         self.tables.refresh_tokens.iter().map(|(user, token)| (*user, token))
     }
+}
+
+/// Refuses a command by which its caller has given up the admin role, unless another admin can sign in.
+pub(crate) fn check_last_admin(txn: &Transaction) -> Result<(), Refused> {
+    let issuer = match &txn.caller.credential {
+        Some(Credential::ApiKey(id, _)) => Issuer::ApiKey(*id),
+        Some(Credential::Session(id, _)) => Issuer::Session(id.clone()),
+        _ => return Ok(()),
+    };
+    let can_administer = |user: &User| {
+        txn.active_role(user.id) == Some(Role::Admin)
+            && (!user.provider_id.is_empty() || accounts::get(txn, user.id).is_some())
+    };
+    for user in txn.touched().users.iter().filter_map(|id| txn.user(*id)) {
+        let was_admin = txn.record_before::<Users>(&user.id).is_some_and(|old| old.access.role == Role::Admin);
+        if txn.has_current_rules()
+            && was_admin
+            && user.access.role != Role::Admin
+            && issuance::person_behind(txn.before(), &issuer) == Some(user.id)
+            && !txn.users().any(|other| can_administer(other))
+        {
+            return Err(UserConflict::LastAdmin(user.name.clone()).into());
+        }
+    }
+    Ok(())
 }

@@ -131,3 +131,30 @@ async fn relogin_reuses_node_only_for_same_user() {
     let page = world.log_in(&tagged, world.fake.person("carol")).await;
     assert!(page.status == 403 && page.text.contains("tag:server"), "{}", page.text);
 }
+
+#[tokio::test]
+async fn login_keeps_tags_and_shows_any_other_result_first() {
+    let world = World::new().await;
+    let machine = MachineKey([7; 32]);
+    let first = world.start_machine_login("router", machine, &[]).await;
+    world.log_in(&first, world.fake.person("carol")).await;
+    let text = r#"{"tagOwners": {"tag:router": ["carol@example.com"]}}"#.into();
+    let policy = Command::PutPolicy { text, author: String::new(), expected_version: None, restores: None };
+    world.cluster.write(policy).await.unwrap();
+    let (id, tags) =
+        (world.node(&first).unwrap().id, std::collections::BTreeSet::from(["tag:router".parse().unwrap()]));
+    let policy_version = world.cluster.view().policy_version();
+    world.cluster.write(Command::SetTags { id, tags: tags.clone(), policy_version }).await.unwrap();
+
+    for (person, shown, is_same) in [("carol", "keeps its tags", true), ("dave", "joins separately", false)] {
+        let login = world.start_machine_login("router", machine, &[]).await;
+        let mut browser = Browser::default();
+        let redirect = browser.get(world.site(1), &format!("/register/{login}")).await;
+        let query = world.fake.login(redirect.location(), world.fake.person(person));
+        let page = browser.callback(world.site(1), &query).await;
+        assert!(page.text.contains(shown), "{}", page.text);
+        browser.submit(world.site(1), &page).await;
+        assert_eq!(world.node(&login).unwrap().id == id, is_same);
+        assert_eq!(world.cluster.view().node(id).unwrap().owner, Owner::Tags(tags.clone()));
+    }
+}

@@ -8,7 +8,7 @@ import { form } from "../../ui/form.js";
 import { count, errorText } from "../../ui/format.js";
 import { notify } from "../../ui/toast.js";
 import { KINDS, subject } from "./items.js";
-import { currentOwner, ownerChoice } from "./owner.js";
+import { loginChoice, ownerChoice, register } from "./owner.js";
 
 /** @typedef {import("./types").Decision} Decision */
 /** @typedef {import("./types").InboxItem} InboxItem */
@@ -30,49 +30,37 @@ export const canDecide = (app, item) => (item.auth || item.kind === "device" ? a
  */
 export async function decide(items, decision) {
   const only = items.length === 1 ? items[0] : undefined;
-  const choice = decision === "approve" ? await chooseOwner(items, only) : undefined;
-  if (only && (!choice || choice.users.length === 1)) return notify(await send(only, decision, choice?.users[0]));
+  if (only?.auth && only.kind === "login" && decision === "approve") return approveLogin(only, only.auth);
+  if (only) return notify(await send(only, decision));
+  // In a batch, machines that log in again keep their owners.
+  const needsOwner = decision === "approve" && items.some(({ kind, nodeId }) => kind === "login" && !nodeId);
+  const choice = needsOwner ? await ownerChoice("Owner of the new machines") : undefined;
   const verb = decision === "approve" ? "Approve" : "Reject";
   const closed = new AbortController();
   const result = await form(
-    only ? `${verb} ${subject(only)}` : `${verb} ${count(items.length, "request")}?`,
+    `${verb} ${count(items.length, "request")}?`,
     choice?.fields ?? [],
     choice?.users.length === 0 ? "Create the user and approve" : verb,
-    async (values) => {
-      const owner = await choice?.resolve(values);
-      return only ? send(only, decision, owner) : sendAll(items, decision, closed.signal, owner);
-    },
-    { description: !only && summary(items), danger: decision === "reject" },
+    async (values) => sendAll(items, decision, closed.signal, await choice?.resolve(values)),
+    { description: summary(items), danger: decision === "reject" },
   );
   closed.abort();
-  if (typeof result === "string") notify(result);
   if (Array.isArray(result)) await report(items.length, decision, result);
 }
 
 /**
- * Prepares the question about the owner, if there is one. In a batch, machines that log in again keep their owners.
- * @param {InboxItem[]} items
- * @param {InboxItem} [only]
+ * Asks who owns the machine, unless it is new and there is only one user.
+ * @param {InboxItem} item
+ * @param {import("../../types").Pending} auth
  */
-async function chooseOwner(items, only) {
-  if (only?.auth && only.kind === "login")
-    return ownerChoice(ownerLabel(only.auth.tags), undefined, await currentOwner(only.auth.authId));
-  return items.some(({ kind, owner }) => kind === "login" && !owner)
-    ? ownerChoice("Owner of the new machines")
-    : undefined;
-}
-
-/** @param {string[]} requestedTags */
-export const ownerLabel = (requestedTags) => (requestedTags.length ? "Owner of the requested tags" : "Machine owner");
-
-/**
- * Approves a login.
- * @param {string} authId
- * @param {User} [owner] Omitted by members, who approve their own machines.
- * @returns {Promise<Machine>}
- */
-export async function register(authId, owner) {
-  return (await request("POST", "/auth/register", { authId, user: owner?.name ?? "", userId: owner?.id })).node;
+async function approveLogin(item, auth) {
+  const { users, fields, approve, isNew } = await loginChoice(auth);
+  if (isNew && users.length === 1) return notify(joinedText(await register(auth.authId, users[0])));
+  const action = isNew && users.length === 0 ? "Create the user and approve" : "Approve";
+  const result = await form(`Approve ${subject(item)}`, fields, action, async (values) =>
+    joinedText(await approve(values)),
+  );
+  if (typeof result === "string") notify(result);
 }
 
 /** @param {Machine} node */
@@ -111,8 +99,7 @@ async function sendAll(items, decision, canceled, owner) {
       break;
     }
     try {
-      const keepsOwner = decision === "approve" && item.kind === "login" && item.owner;
-      await send(item, decision, keepsOwner && item.auth ? await currentOwner(item.auth.authId) : owner);
+      await send(item, decision, item.nodeId ? undefined : owner);
     } catch (error) {
       failures.push(`Could not ${decision} ${subject(item)}: ${errorText(error)}`);
       if (error instanceof ApiError && error.isTemporary) {

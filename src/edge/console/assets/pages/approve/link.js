@@ -8,10 +8,10 @@ import { fieldGroup } from "../../ui/form.js";
 import { errorText, relativeTime } from "../../ui/format.js";
 import { callout, card, definitions, pageHeader } from "../../ui/layout.js";
 import { osName, shortVersion } from "../machines/labels.js";
-import { joinedText, ownerLabel, register } from "./decide.js";
+import { joinedText } from "./decide.js";
 import { follow } from "../../core/follow.js";
 import { consoleCommand, isHosted } from "../../core/tailnet.js";
-import { currentOwner, ownerChoice } from "./owner.js";
+import { loginChoice, register } from "./owner.js";
 import { getOptional } from "../account/optional.js";
 import { signInAgain } from "../account/signin.js";
 
@@ -39,7 +39,8 @@ export async function linkPage(app, id) {
   let isDecided = false;
   /** @param {AuthStatus | null} current */
   const render = (current) => {
-    if (current?.status === "pending") return show(details, facts(current.auth));
+    if (current?.status === "pending")
+      return show(details, facts(current.auth), current.effect && callout("warn", "", current.effect));
     question?.remove();
     // The server deletes a login at its deadline, which must not turn a success into "expired".
     if (current || !isDecided) show(result, current ? outcome(current) : unknownLogin());
@@ -69,16 +70,17 @@ function loadStatus(path) {
  * @param {HTMLElement} details
  * @param {() => Promise<void>} refresh
  */
-async function requestCard(app, { authId, kind, name, destination, tags }, details, refresh) {
+async function requestCard(app, auth, details, refresh) {
+  const { authId, kind, name, destination } = auth;
   const isLogin = kind === "login";
-  const choice =
-    isLogin && app.canWrite ? await ownerChoice(ownerLabel(tags), undefined, await currentOwner(authId)) : undefined;
+  const choice = isLogin && app.canWrite ? await loginChoice(auth) : undefined;
   const group = fieldGroup(choice?.fields ?? []);
   const problem = h("p", { class: "problem", role: "alert" });
   const allow = markAsWrite(h("button", { class: "main" }, app.isMember ? "Approve my machine" : "Approve"));
   const reject = app.canWrite && writeButton("Reject", () => request("POST", "/auth/reject", { authId }).then(refresh));
   const approve = async () => {
-    if (isLogin) await register(authId, await choice?.resolve(group.values()));
+    if (choice) await choice.approve(group.values());
+    else if (isLogin) await register(authId);
     else await request("POST", "/auth/approve", { authId });
     await refresh();
   };

@@ -146,11 +146,13 @@ function backupLocation({ path }, { is_local_only: isLocalOnly }) {
 
 function downloadBackup() {
   const hint = "At least 8 characters. The backup cannot be restored without it, so store it separately.";
+  // This also keeps the form from trimming spaces, which are part of the passphrase.
+  const secret = { type: "password", autocomplete: "new-password", required: true };
   return form(
     "Download a backup",
     [
-      { name: "passphrase", label: "Passphrase", type: "password", hint, required: true },
-      { name: "confirmation", label: "Confirm passphrase", type: "password", required: true },
+      { name: "passphrase", label: "Passphrase", hint, ...secret },
+      { name: "confirmation", label: "Confirm passphrase", ...secret },
     ],
     "Download",
     async ({ passphrase, confirmation }) => {

@@ -170,8 +170,12 @@ function statusCell({ status, expiration, aclTags }) {
 }
 
 /** @param {Key} key */
-function typeCell({ reusable, ephemeral, preapproved }) {
-  const options = [ephemeral && "Ephemeral", preapproved && "Pre-approved"].filter(Boolean);
+function typeCell({ reusable, ephemeral, preapproved, replaces }) {
+  const options = [
+    ephemeral && "Ephemeral",
+    preapproved && "Pre-approved",
+    replaces && `Replaces machine ${replaces}`,
+  ].filter(Boolean);
   return cell(reusable ? "Reusable" : "Single-use", options.join(", "));
 }
 

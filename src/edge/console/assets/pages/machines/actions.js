@@ -4,6 +4,7 @@ import { request } from "../../core/api.js";
 import { currentTailnet } from "../../core/tailnet.js";
 import { confirm } from "../../ui/dialog.js";
 import { notify } from "../../ui/toast.js";
+import { createReplacementKey } from "../keys/replacement.js";
 import { approveRoutes } from "./bulk.js";
 import { updateClient } from "./client.js";
 import { changeOwner, editAddresses, editExpiry, editTags, rename } from "./edit.js";
@@ -58,6 +59,7 @@ export function menuItems(context, machine, first) {
     canManage && item("Change owner", "user", changeOwner),
     canChangeNetwork && item("Edit addresses", "globe", editAddresses),
     canManage && item("Key expiry", "clock", editExpiry),
+    canManage && !machine.wireguard && item("Replace machine", "key", createReplacementKey),
     canManage && currentTailnet() && !machine.wireguard && item("Share", "share", share),
     canManage && machine.online && item("Update client", "arrow-up", updateClient),
   ];

@@ -112,12 +112,15 @@ export function editExpiry(machine) {
       label: "Date (00:00 UTC)",
       type: "date",
       value: current,
-      min: tomorrow,
+      min: current && current < tomorrow ? current : tomorrow,
       required: true,
       when: ({ when }) => when === "date",
     },
   ];
   return form(`Key expiry for ${machine.givenName}`, fields, "Save", async ({ when, day }) => {
+    // The form shows only the date, so sending it back would lose the time of day.
+    if (when === "date" ? day === current : when === "never" && !machine.expiry)
+      return `The key expiry of ${machine.givenName} is unchanged.`;
     if (when === "restore") await request("POST", `/node/${machine.id}/enable_expiry`, {});
     else
       await request(

@@ -1,5 +1,6 @@
 // Sets up an identity provider from a preset.
 
+import { get } from "../../core/api.js";
 import { currentTailnet, isHosted, withTailnet } from "../../core/tailnet.js";
 import { linkButton, writeButton } from "../../ui/buttons.js";
 import { copyable } from "../../ui/copy.js";
@@ -67,9 +68,14 @@ export function providerActions(server, isConfigured) {
  * @param {HTMLElement} test
  */
 async function setUp(server, test) {
+  const { settings } = await get("/settings");
+  const [oldIssuer = "", oldClient = ""] = ["oidc.issuer", "oidc.client_id"].map((wanted) =>
+    String(settings.find(({ key }) => key === wanted)?.value ?? ""),
+  );
+  const known = Object.keys(PRESETS).find((provider) => PRESETS[provider]?.example === oldIssuer) ?? "Other";
   const name = await form(
     "Set up single sign-on",
-    [{ name: "provider", label: "Provider", options: Object.keys(PRESETS) }],
+    [{ name: "provider", label: "Provider", options: Object.keys(PRESETS), value: oldIssuer ? known : undefined }],
     "Continue",
     (values) => values.provider,
   );
@@ -79,15 +85,27 @@ async function setUp(server, test) {
   const isPublic = name === "Google";
   /** @type {import("../../ui/form.js").Fields} */
   const fields = [
-    !isPublic && { name: "issuer", label: "Issuer URL", hint: `For example, ${preset.example}`, required: true },
-    { name: "client", label: "Client ID", required: true },
-    { name: "secret", label: "Client secret", type: "password", required: true },
+    !isPublic && {
+      name: "issuer",
+      label: "Issuer URL",
+      value: oldIssuer,
+      hint: `For example, ${preset.example}`,
+      required: true,
+    },
+    { name: "client", label: "Client ID", value: oldClient, required: true },
+    {
+      name: "secret",
+      label: "Client secret",
+      type: "password",
+      required: !oldIssuer,
+      placeholder: oldIssuer && "Unchanged",
+    },
     {
       name: "who",
       label: "Who may join?",
       required: true,
       options: [
-        { value: "", label: "Choose one" },
+        oldIssuer ? { value: "unchanged", label: "Keep the current rules" } : { value: "", label: "Choose one" },
         { value: "domains", label: "People in certain email domains" },
         { value: "users", label: "People with certain email addresses" },
         { value: "approved", label: "People whom an admin approves" },
@@ -123,20 +141,30 @@ async function setUp(server, test) {
   ];
   /** @param {Record<string, string>} values */
   const save = async ({ issuer = preset.example, client, secret, who, domains = "", users = "", addresses }) => {
-    const saved = await saveSettings({
-      ...UNSET,
-      ...preset.settings,
+    const isNew = issuer !== oldIssuer;
+    if (isNew && !secret) throw new Error("Enter the client secret for the new provider.");
+    const changes = {
+      // A preset only starts a provider off. Applying it again would undo what an admin has adjusted since.
+      ...(isNew && {
+        ...UNSET,
+        ...preset.settings,
+        "oidc.issuer": issuer,
+        "oidc.email_verified_required": null,
+        "oidc.pkce.enabled": true,
+        "oidc.scope": ["openid", "profile", "email", ...preset.scopes],
+      }),
+      ...((isNew || client !== oldClient) && { "oidc.client_id": client }),
+      ...(secret && { "oidc.client_secret": secret }),
       ...(who === "domains" && { "oidc.allowed_domains": splitList(domains) }),
       ...(who === "users" && { "oidc.allowed_users": splitList(users) }),
       ...(who === "approved" && { "users.approval": true }),
-      "oidc.email_verified_required": (who === "domains" || who === "users") && addresses === "admins" ? false : null,
-      "oidc.issuer": issuer,
-      "oidc.client_id": client,
-      "oidc.client_secret": secret,
-      "oidc.pkce.enabled": true,
-      "oidc.scope": ["openid", "profile", "email", ...preset.scopes],
-    });
-    if (!saved) return;
+      ...(addresses && { "oidc.email_verified_required": addresses === "admins" ? false : null }),
+    };
+    if (Object.keys(changes).length === 0) {
+      notify("Single sign-on is unchanged.");
+      return;
+    }
+    if (!(await saveSettings(changes))) return;
     test.removeAttribute("hidden");
     notify("Single sign-on is set up. Use Test login to check its claims.");
   };
