@@ -68,7 +68,12 @@ function connect() {
         { value: "external-id", label: "External ID only" },
       ],
     },
-    { name: "issuer", label: "Issuer URL", placeholder: "Optional", hint: "Needed for a partner's directory, or if no one has logged in yet." },
+    {
+      name: "issuer",
+      label: "Issuer URL",
+      placeholder: "Optional",
+      hint: "Needed for a partner's directory, or if no one has logged in yet.",
+    },
   ];
   return form("Create a SCIM token", fields, "Create", async ({ domain, linkBy, issuer }) =>
     showToken(await request("POST", "/scim", { domain, linkBy: linkBy || undefined, issuer: issuer || undefined })),
