@@ -164,7 +164,8 @@ async function setUp(server, test) {
       notify("Single sign-on is unchanged.");
       return;
     }
-    if (!(await saveSettings(changes))) return;
+    const shown = Object.fromEntries(settings.map(({ key, value }) => [key, value]));
+    if (!(await saveSettings(changes, shown))) return;
     test.removeAttribute("hidden");
     notify("Single sign-on is set up. Use Test login to check its claims.");
   };
