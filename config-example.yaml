@@ -436,7 +436,8 @@ unix_socket: quorumscale-data/quorumscale.sock
   #mode: database
   # The policy file. It is reloaded when it changes. Default: none.
   #path: policy.hujson
-  # Warns in the console's policy editor that another tool, such as Terraform, manages the policy.
+  # Declares that another tool, such as Terraform, manages the policy. The console's editor shows a
+  # warning, and commands that edit a part of the policy are refused.
   #managed_externally: false
   # The URL of the policy's source, which that warning links to. Default: none.
   #external_link: https://git.example.com/infra/tailnet
@@ -468,8 +469,9 @@ unix_socket: quorumscale-data/quorumscale.sock
   #extra_params:
   #  prompt: select_account
   #pkce:
-    # Binds each authorization code to the login that requested it (PKCE).
-    #enabled: false
+    # Binds each authorization code to the login that requested it (PKCE). Default: true if the
+    # provider offers S256.
+    #enabled: true
     # The PKCE method.
     #method: S256
   # Uses an email address only if the provider has verified it.
@@ -488,8 +490,7 @@ unix_socket: quorumscale-data/quorumscale.sock
   # How often users with a refresh token are checked with the provider. 0 disables the checks.
   # Default: 1h if the provider grants offline access.
   #refresh_interval: 1h
-  # How long a user has to log in again when their token is refused after an outage, a leader change
-  # or a restore.
+  # How long a user has to log in again when their token is refused and the reason is in doubt.
   #refresh_grace_period: 24h
   # Additional identity providers, by name. Each accepts the same keys as the oidc section. Default:
   # none.
@@ -576,7 +577,7 @@ unix_socket: quorumscale-data/quorumscale.sock
     #emails: [oncall@example.com]
   #cleanup:
     # The tags and users whose absent nodes are moved to the trash. autogroup:member means all
-    # users. Default: none.
+    # users. In a file, add each user's ID, as in alice#7. Default: none.
     #owners: [tag:ci]
     # How long such a node must be absent. Only time during which the cleanup was on counts.
     #after: 90d
@@ -634,8 +635,8 @@ unix_socket: quorumscale-data/quorumscale.sock
   #enabled: false
 
 #metrics:
-  # Serves each node's name, status and traffic at /metrics/nodes on the metrics port, without
-  # authentication.
+  # Serves each node's name, status and traffic at /metrics/nodes on the metrics port. Requests need
+  # an auditor's API key.
   #per_node: false
 
 #outbound:
@@ -645,8 +646,9 @@ unix_socket: quorumscale-data/quorumscale.sock
   #allowed_networks: []
 
 #id_tokens:
-  # The subject of a node's ID tokens: its DNS name, or an ID that no other node ever gets.
-  #subject: name
+  # The subject of a node's ID tokens: its DNS name, or an ID that no other node ever gets. Default:
+  # unique_id, or name if the tailnet had a signing key before 0.6.0.
+  #subject: unique_id
 
 #recordings:
   # A directory that contains the recorders' files and that every replica can read. Default: none.

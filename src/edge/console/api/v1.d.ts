@@ -222,6 +222,7 @@ export interface components {
       key: string;
       nodes: number;
       preapproved?: boolean;
+      replaces?: string;
       reusable: boolean;
       status: "active" | "used" | "expired" | "revoked" | "suspended";
       used: boolean;
@@ -234,7 +235,8 @@ export interface components {
     };
     AuthRegisterRequestBody: {
       authId: string;
-      user: string;
+      nodeId?: string | number | null;
+      user?: string | null;
       userId?: string | number | null;
     };
     AuthRejectRequestBody: {
@@ -242,6 +244,7 @@ export interface components {
     };
     AuthStatus: {
       auth: components["schemas"]["PendingAuth"];
+      effect?: string;
       existingNode?: components["schemas"]["Node"];
       node: components["schemas"]["Node"] | null;
       status: components["schemas"]["AuthDecision"];
@@ -401,6 +404,7 @@ export interface components {
       ephemeral?: boolean | null;
       expiration?: string | null;
       preapproved?: boolean | null;
+      replaces?: string | number | null;
       reusable?: boolean | null;
       user?: string | number | null;
     };
@@ -727,6 +731,11 @@ export interface components {
       ingresses: components["schemas"]["FunnelIngress"][];
       published: number;
     };
+    GrantAccessRequestBody: {
+      duration: string;
+      group: string;
+      users: string[];
+    };
     Group: {
       inPolicy: boolean;
       members: {
@@ -734,6 +743,11 @@ export interface components {
       };
       name: string;
       unmatched: string[];
+    };
+    GroupChanged: {
+      added: string[];
+      ended: string[];
+      removed: string[];
     };
     Groups: {
       groups: components["schemas"]["Group"][];
@@ -1330,6 +1344,7 @@ export interface components {
       id: string;
       key: string;
       preapproved?: boolean;
+      replaces?: string;
       reusable: boolean;
       used: boolean;
       user: components["schemas"]["User"] | null;
@@ -1458,6 +1473,10 @@ export interface components {
       recorders: components["schemas"]["Recorder"][];
       rules: components["schemas"]["RecordingRule"][];
     };
+    Registered: {
+      effect?: string;
+      node: components["schemas"]["Node"];
+    };
     RejectNodeRequestBody: Record<string, never>;
     RejectRoutesRequestBody: {
       routes: string[];
@@ -1510,6 +1529,7 @@ export interface components {
       reason: string;
     };
     Requests: {
+      "POST /access": components["schemas"]["GrantAccessRequestBody"];
       "POST /account/access": components["schemas"]["RequestAccessRequestBody"];
       "POST /account/link": components["schemas"]["LinkAccountRequestBody"];
       "POST /account/methods": components["schemas"]["AddSignInMethodRequestBody"];
@@ -1614,6 +1634,7 @@ export interface components {
     Responses: {
       "GET /absent-nodes": components["schemas"]["CleanupPreview"];
       "GET /access": components["schemas"]["AccessRequests"];
+      "POST /access": components["schemas"]["Empty"];
       "DELETE /access/{id}": components["schemas"]["Empty"];
       "POST /access/{id}/approve": components["schemas"]["Empty"];
       "GET /account": components["schemas"]["OwnAccount"];
@@ -1637,7 +1658,7 @@ export interface components {
       "GET /audit": components["schemas"]["AuditList"];
       "GET /auth": components["schemas"]["PendingAuthList"];
       "POST /auth/approve": components["schemas"]["Empty"];
-      "POST /auth/register": components["schemas"]["NodeAnswer"];
+      "POST /auth/register": components["schemas"]["Registered"];
       "POST /auth/reject": components["schemas"]["Empty"];
       "GET /auth/server": components["schemas"]["LoginServer"];
       "GET /auth/status": components["schemas"]["AuthStatus"];
@@ -1685,7 +1706,7 @@ export interface components {
       "GET /funnel/nodes": components["schemas"]["FunnelNodeList"];
       "GET /groups": components["schemas"]["Groups"];
       "DELETE /groups/{name}": components["schemas"]["Empty"];
-      "PATCH /groups/{name}": components["schemas"]["Empty"];
+      "PATCH /groups/{name}": components["schemas"]["GroupChanged"];
       "GET /health": components["schemas"]["HealthAnswer"];
       "GET /id-tokens": components["schemas"]["IdTokenIssuer"];
       "POST /id-tokens/rotate-key": components["schemas"]["IdTokenIssuer"];
@@ -1705,7 +1726,7 @@ export interface components {
       "GET /network": components["schemas"]["NetworkSettings"];
       "GET /node": components["schemas"]["NodesAnswer"];
       "POST /node/backfillips": components["schemas"]["BackfillAnswer"];
-      "POST /node/register": components["schemas"]["NodeAnswer"];
+      "POST /node/register": components["schemas"]["Registered"];
       "DELETE /node/{nodeId}": components["schemas"]["Empty"];
       "GET /node/{nodeId}": components["schemas"]["NodeAnswer"];
       "POST /node/{nodeId}/approve": components["schemas"]["NodeAnswer"];
@@ -2217,6 +2238,7 @@ export interface components {
       user: string;
     };
     UserInvite: {
+      certificateFingerprint?: string;
       email: string;
       emailError: string | null;
       emailState: string | null;
