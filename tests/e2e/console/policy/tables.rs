@@ -65,6 +65,23 @@ async fn rule_is_added_edited_turned_off_and_deleted() {
         assert!(policy.contains(part), "{policy}");
     }
     switches_work_in_every_layout(&browser).await;
+    long_comments_stay_with_their_rule(&browser).await;
+}
+
+async fn long_comments_stay_with_their_rule(browser: &Chromium) {
+    let policy = |rules: &str| format!("{{\"acls\": [\n  // Servers\n\n{rules}]}}");
+    for comment in ["  // One\n  // two\n", "  /* One\n   * two */\n"] {
+        let text = json!(policy(&format!("{comment}  {{}},\n  // Later\n")));
+        let script = format!(
+            "const [{{entries, relabel, removeRow}}, {{insert}}] = await Promise.all(['entries', 'insert'].map({}));
+             const [row] = entries({text}, 'acls');
+             const added = insert({text}, [{{path: ['acls'], value: {{a: 1}}}}]).text;
+             return [row.name, removeRow({text}, row), relabel({text}, row, 'New'), entries(added, 'acls')[1].name]",
+            super::insertion::IMPORT
+        );
+        let relabeled = policy(&format!("{comment}  // New\n  {{}},\n  // Later\n"));
+        assert_eq!(browser.run(&script).await, json!(["One two", policy("  // Later\n"), relabeled, ""]));
+    }
 }
 
 async fn switches_work_in_every_layout(browser: &Chromium) {

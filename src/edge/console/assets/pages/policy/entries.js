@@ -3,7 +3,7 @@
 
 import { member, syntaxTree, tokens, valueOf } from "./hujson.js";
 import { removeEntry, withoutComma } from "./modify.js";
-import { indentAt, lineEnding, linePrefix } from "./text.js";
+import { indentAt, lineEnding, linePrefix, nameBetween } from "./text.js";
 
 /** @typedef {import("./types").Row} Row */
 
@@ -58,21 +58,6 @@ export function entries(text, section) {
 }
 
 /**
- * Returns the comment on the line above an entry, unless it is a banner or code.
- * @param {string} text
- * @param {number} previousEnd
- * @param {number} from
- */
-function nameBetween(text, previousEnd, from) {
-  const gap = text.slice(previousEnd, from);
-  const { 0: token = "", index = 0 } = [...tokens(gap)].at(-1) ?? {};
-  const isAbove =
-    /^(\r\n?|\n)[ \t]*$/.test(gap.slice(index + token.length)) && /[\r\n][ \t]*$/.test(gap.slice(0, index));
-  const isName = isAbove && token.startsWith("//") && !/^\/\/\s*[[\]{}]|":|[-=#*]{3}/.test(token);
-  return isName ? { name: token.slice(2).trim(), nameFrom: previousEnd + index } : { name: "", nameFrom: from };
-}
-
-/**
  * Returns a field of a rule as a list. Like the server, this ignores the case of the field's name.
  * @param {Pick<Row, "value">} row
  * @param {string} name
@@ -120,6 +105,18 @@ export function setName(text, row, wanted) {
   const comment =
     wanted && `${linePrefix(text, nameFrom).trim() && newLine}// ${wanted.replace(/\s+/g, " ")}${newLine}`;
   return text.slice(0, nameFrom) + comment + text.slice(from);
+}
+
+/**
+ * Names an entry that the user hasn't asked to rename. A comment of several lines is more than a name, so it stays.
+ * @param {string} text
+ * @param {Row} row
+ * @param {string} name
+ */
+export function relabel(text, row, name) {
+  const { nameFrom, from } = located(text, row);
+  if (!/[\r\n]/.test(text.slice(nameFrom, from).trim())) return setName(text, row, name);
+  return `${text.slice(0, from)}// ${name}${lineEnding(text)}${indentAt(text, from)}${text.slice(from)}`;
 }
 
 /**

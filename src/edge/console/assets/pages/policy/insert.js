@@ -1,7 +1,7 @@
 // Adds rules and definitions to a policy by inserting text, so that its comments and formatting stay as they are.
 
 import { member, parse, syntaxTree, valueOf } from "./hujson.js";
-import { indentAt, indentUnit, lineEnding, linePrefix } from "./text.js";
+import { indentAt, indentUnit, lineEnding, linePrefix, nameBetween } from "./text.js";
 
 /** @typedef {import("./types").Addition} Addition */
 /** @typedef {import("./types").SyntaxNode} SyntaxNode */
@@ -96,7 +96,11 @@ export function append(text, parent, addition) {
   const isExpanded = last !== undefined && /[\r\n]/.test(text.slice(last.from, lastEnd));
   const entry = entryLines(addition, { isExpanded, comma, unit: indentUnit(text) }).join(newLine);
   const separated = text.slice(0, lastEnd) + (last && !last.hasComma ? "," : "") + text.slice(lastEnd, at);
-  const head = separated + (isInline ? (last ? " " : "") : newLine);
+  // Without an empty line, a comment at the end of the list would become the new entry's name.
+  const isBelowComment =
+    !isInline &&
+    nameBetween(separated + newLine, last?.value?.to ?? parent.from + 1, separated.length + newLine.length).name;
+  const head = separated + (isBelowComment ? lineEnding(text) : "") + (isInline ? (last ? " " : "") : newLine);
   const tail = (lineBreak < 0 && !isInline ? lineEnding(text) + outer : "") + text.slice(at);
   return { text: head + entry + tail, span: { from: head.length, to: head.length + entry.length } };
 }

@@ -1,7 +1,7 @@
 // The forms that add and change a rule.
 
 import { form } from "../../ui/form.js";
-import { changeRow, entries, listIn, setName } from "./entries.js";
+import { changeRow, entries, listIn, relabel, setName } from "./entries.js";
 import { insert } from "./insert.js";
 import { setMember } from "./modify.js";
 import { define, itemsOf, loadPickers } from "./pickers.js";
@@ -185,7 +185,7 @@ function portsOf({ ip }) {
 function restricted(policy) {
   return catchAlls(policy).reduce(
     (text, row) =>
-      setName(setMember(text, [row.section, row.position], "src", ["autogroup:admin"]), row, "Admins reach everything"),
+      relabel(setMember(text, [row.section, row.position], "src", ["autogroup:admin"]), row, "Admins reach everything"),
     policy,
   );
 }

@@ -77,3 +77,23 @@ export function commonEnds(a, b) {
   while (prefix + suffix < shortest && a[a.length - 1 - suffix] === b[b.length - 1 - suffix]) suffix += 1;
   return { prefix, suffix };
 }
+
+/**
+ * Returns the comments directly above an entry, up to an empty line, a banner or code.
+ * @param {string} text
+ * @param {number} previousEnd
+ * @param {number} from
+ */
+export function nameBetween(text, previousEnd, from) {
+  const gap = text.slice(previousEnd, from);
+  let [name, start] = ["", gap.length];
+  for (const { 0: token, index } of [...tokens(gap)].reverse()) {
+    const isAbove =
+      /^[ \t]*(\r\n?|\n)[ \t]*$/.test(gap.slice(index + token.length, start)) &&
+      /[\r\n][ \t]*$/.test(gap.slice(0, index));
+    const content = token.startsWith("//") ? token.slice(2) : token.slice(2, -2).replace(/^\s*\*/gm, "");
+    if (!isAbove || !/^\/[/*]/.test(token) || /^(\s*|\soff: )[[\]{}]|":|[-=#*]{3}/.test(content)) break;
+    [name, start] = [`${content.trim().replace(/\s*[\r\n]\s*/g, " ")} ${name}`.trim(), index];
+  }
+  return { name, nameFrom: previousEnd + start };
+}
