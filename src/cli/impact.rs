@@ -51,6 +51,12 @@ pub(super) async fn confirm_revocation(context: &mut Context<'_>, target: String
     }
 }
 
+/// Returns a warning for each consequence. A caller who may not preview the change gets none.
+pub(super) async fn warnings(context: &mut Context<'_>, targets: &[String]) -> Vec<String> {
+    let impact = fetch(context, &targets.iter().collect::<Vec<_>>()).await.unwrap_or_default();
+    impact.consequences.iter().map(|text| sanitize(text)).collect()
+}
+
 pub(super) async fn fetch(context: &mut Context<'_>, targets: &[&String]) -> Result<Impact, Error> {
     context.client()?.send("checking the consequences", V1::previewImpact, &json!({ "targets": targets })).await
 }

@@ -5,7 +5,7 @@ use crate::cli::context::Context;
 use crate::cli::error::Error;
 use crate::cli::identifier::{self, Identifier};
 use crate::cli::table::sanitize;
-use crate::cli::{go_format, users};
+use crate::cli::{go_format, impact, users};
 use clap::Args;
 use quorumscale_api::route::V1;
 use serde_json::{Value, json};
@@ -53,14 +53,20 @@ pub(super) async fn rename(context: &mut Context<'_>, args: &Rename) -> Result<(
             Err(Error::message(format!("--reset cannot be combined with the name {name:?}: use only one of them")))
         }
         (None, true) => {
-            let route = V1::resetNodeName.at([&args.selector.id(context).await?]);
+            let id = args.selector.id(context).await?;
+            let warnings = impact::warnings(context, &[format!("name:{id}:")]).await;
+            let route = V1::resetNodeName.at([&id]);
             let NodeResponse { node } = context.client()?.send("resetting the name", route, &json!({})).await?;
+            warnings.iter().for_each(|line| context.warn(line));
             context.show(format!("Node {} follows its host name again", node.given_name), &node)
         }
         (None | Some(""), false) => Err(Error::message("missing argument NEW_NAME: specify the node's new name")),
         (Some(name), false) => {
-            let route = V1::renameNode.at([&args.selector.id(context).await?, &name]);
+            let id = args.selector.id(context).await?;
+            let warnings = impact::warnings(context, &[format!("name:{id}:{name}")]).await;
+            let route = V1::renameNode.at([&id, &name]);
             let NodeResponse { node } = context.client()?.send("renaming node", route, &json!({})).await?;
+            warnings.iter().for_each(|line| context.warn(line));
             context.show("Node renamed", &node)
         }
     }
@@ -76,10 +82,12 @@ pub(super) async fn set_ip(context: &mut Context<'_>, args: &SetIp) -> Result<()
             )));
         }
     }
-    let NodeResponse { node } = context
-        .client()?
-        .send("setting addresses", V1::setNodeAddresses.at([&args.selector.id(context).await?]), &Value::Object(body))
-        .await?;
+    let id = args.selector.id(context).await?;
+    let targets: Vec<_> = body.values().filter_map(Value::as_str).map(|new| format!("address:{id}:{new}")).collect();
+    let warnings = impact::warnings(context, &targets).await;
+    let NodeResponse { node } =
+        context.client()?.send("setting addresses", V1::setNodeAddresses.at([&id]), &Value::Object(body)).await?;
+    warnings.iter().for_each(|line| context.warn(line));
     context.show(format!("Node {} has the addresses {}", node.given_name, node.ip_addresses.join(", ")), &node)
 }
 

@@ -456,7 +456,11 @@ fn node_commands_send_request_and_report() {
     for (line, request, done) in cases {
         let fake = Fake::responding(200, node);
         assert_eq!(call(line).at(&fake), prints(format!("{done}\n")), "{line}");
-        let received = fake.only_request();
+        let mut requests = fake.requests();
+        if line.starts_with("nodes rename") {
+            assert_eq!(requests.remove(0).line, "POST /api/v1/impact");
+        }
+        let [received] = requests.as_slice() else { panic!("{line} must send one change") };
         assert_eq!(format!("{} {}", received.line, received.body), request, "{line}");
         assert!(received.idempotency_key.is_some(), "{line}");
     }

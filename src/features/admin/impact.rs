@@ -1,4 +1,4 @@
-//! Shows what depends on a resource before it is deleted, or on the base domain before it changes.
+//! Shows what depends on a resource before it is deleted, renamed or readdressed, or on the base domain before it changes.
 
 use crate::dns::nameservers::configuration::DnsConfiguration;
 use crate::error::OperationError;
@@ -40,7 +40,8 @@ pub struct Dns<'a> {
     pub extra_records: &'a [ExtraRecord],
 }
 
-/// `targets` are `node:ID`, `user:ID`, `access:ID`, `reset:ID`, `svc:NAME`, `domain` or a credential.
+/// `targets` are `node:ID`, `user:ID`, `access:ID`, `reset:ID`, `name:ID:NEW`, `address:ID:NEW`, `svc:NAME`,
+/// `domain` or a credential.
 pub fn of(view: &State, policy: &PolicyView, dns: &Dns, targets: &[String]) -> Result<Impact, OperationError> {
     let mut change = Change::default();
     for target in targets.iter().collect::<BTreeSet<_>>() {
@@ -60,6 +61,10 @@ struct Change<'v> {
     users: Vec<&'v User>,
     services: Vec<&'v Service>,
     renames_domain: bool,
+    /// The nodes that would get another name.
+    renamed: BTreeSet<NodeId>,
+    /// The addresses that nodes would give up.
+    released: BTreeSet<IpAddr>,
     /// The users who would be disabled.
     disabled: Vec<&'v User>,
     /// The users whose accounts would be reset.
@@ -75,6 +80,18 @@ impl<'v> Change<'v> {
                 let user = view.user(read_id(id).ok()?)?;
                 self.nodes.extend(view.nodes_of_user(user.id).map(|node| (node.id, &**node)));
                 self.users.push(user);
+            }
+            Some(("name", rest)) => {
+                let (id, name) = rest.split_once(':')?;
+                let node = view.node(read_id(id).ok()?)?;
+                // An empty name follows the host name.
+                let differs = if name.is_empty() { node.renamed } else { !name.eq_ignore_ascii_case(&node.given_name) };
+                self.renamed.extend(differs.then_some(node.id));
+            }
+            Some(("address", rest)) => {
+                let (id, address) = rest.split_once(':')?;
+                let (node, new) = (view.node(read_id(id).ok()?)?, address.parse::<IpAddr>().ok()?);
+                self.released.extend(node.addresses().filter(|old| old.is_ipv4() == new.is_ipv4() && *old != new));
             }
             Some(("access", id)) => self.disabled.push(view.user(read_id(id).ok()?)?),
             Some(("reset", id)) => self.reset.push(view.user(read_id(id).ok()?)?),
@@ -205,7 +222,9 @@ impl<'v> Change<'v> {
                 || lost_by_via.iter().any(|subnet| subnet.contains(ip) && loses_via_router(*subnet, (*ip).into()))
         };
         let name_servers: BTreeSet<_> = name_servers(policy, dns.configuration).filter(is_lost).collect();
-        let records = self.records(view, dns, &is_lost);
+        let mut records = self.records(view, dns, &is_lost);
+        let of_policy = policy.options().dns_records().iter().filter(|(_, address)| is_lost(address));
+        records.extend(of_policy.map(|(name, _)| name.as_str()));
         vec![
             listing("No other online router serves these subnets", lost),
             listing("No other online router of these subnets has the tag that a grant's \"via\" requires", lost_by_via),
@@ -216,11 +235,11 @@ impl<'v> Change<'v> {
         ]
     }
 
-    /// Returns the names of the records that point to a lost address or a deleted node.
+    /// Returns the names of the records that point to a lost address or to the name of a deleted or renamed node.
     fn records<'s>(&self, view: &'s State, dns: &Dns<'s>, is_lost: &dyn Fn(&IpAddr) -> bool) -> BTreeSet<&'s str> {
         let is_deleted = |target: &DnsName| {
             let node = target.within(view.base_domain()).and_then(|name| view.node_by_name(name));
-            node.is_some_and(|node| !self.remains(node.id))
+            node.is_some_and(|node| !self.remains(node.id) || self.renamed.contains(&node.id))
         };
         let is_broken = |record: &&DnsRecord| match &record.data {
             RecordData::A(ip) => is_lost(&IpAddr::from(*ip)),
@@ -235,7 +254,12 @@ impl<'v> Change<'v> {
 
     fn addresses(&self) -> BTreeSet<IpAddr> {
         let of_services = self.services.iter().flat_map(|service| service.addresses());
-        self.nodes.values().flat_map(|node| node.addresses()).chain(of_services).collect()
+        self.nodes
+            .values()
+            .flat_map(|node| node.addresses())
+            .chain(of_services)
+            .chain(self.released.iter().copied())
+            .collect()
     }
 
     fn hosted(&self, view: &State) -> Vec<Option<String>> {

@@ -323,3 +323,25 @@ async fn preview_lists_only_what_a_via_grant_covers() {
     assert!(impact.contains("requires: 8.8.8.0/24, 10.0.0.0/8."), "{impact}");
     assert!(impact.contains("lead anywhere: covered.example.com."), "{impact}");
 }
+
+#[tokio::test]
+async fn new_name_or_address_lists_the_records_that_break() {
+    let world = World::new();
+    world.join("db", Owner::User(world.user("alice").await)).await;
+    for (name, kind, value) in [("alias", "CNAME", "db.example.com"), ("fixed", "A", "100.64.0.1")] {
+        world.ok("POST", "/dns/records", json!({"name": name, "type": kind, "value": value})).await;
+    }
+    let broken = |name: &str| json!([format!("These DNS records no longer lead anywhere: {name}.example.com.")]);
+    for (target, expected) in [
+        ("name:1:pg", broken("alias")),
+        ("address:1:100.64.0.9", broken("fixed")),
+        ("name:1:db", json!([])),
+        ("address:1:100.64.0.1", json!([])),
+    ] {
+        assert_eq!(
+            world.ok("POST", "/impact", json!({"targets": [target]})).await["consequences"],
+            expected,
+            "{target}"
+        );
+    }
+}

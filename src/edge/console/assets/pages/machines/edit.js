@@ -4,6 +4,7 @@ import { get, request } from "../../core/api.js";
 import { merge, update } from "../../core/update.js";
 import { form } from "../../ui/form.js";
 import { tagsField } from "../policy/pickers.js";
+import { confirmConsequences } from "../trash/undo.js";
 
 /** @typedef {import("./types").Machine} Machine */
 /** @typedef {import("../../ui/types").Field} Field */
@@ -13,7 +14,8 @@ export function rename(machine) {
   const hint =
     "Letters, digits and dashes. This also changes the MagicDNS name. Leave it empty to follow the host name.";
   const field = { name: "name", label: "Machine name", value: machine.givenName, placeholder: machine.name, hint };
-  return form(`Rename ${machine.givenName}`, [field], "Rename", async ({ name }) => {
+  return form(`Rename ${machine.givenName}`, [field], "Rename", async ({ name = "" }) => {
+    await confirmConsequences([`name:${machine.id}:${name}`], `Rename ${machine.givenName}?`, "Rename anyway");
     const { node } = await request(
       "POST",
       name ? `/node/${machine.id}/rename/${encodeURIComponent(name)}` : `/node/${machine.id}/reset_name`,
@@ -84,6 +86,10 @@ export function editAddresses(machine) {
     },
   ];
   return form(`Edit addresses for ${machine.givenName}`, fields, "Save", async (values) => {
+    const targets = Object.values(values)
+      .filter(Boolean)
+      .map((address) => `address:${machine.id}:${address}`);
+    await confirmConsequences(targets, `Change the addresses of ${machine.givenName}?`, "Save anyway");
     await request("POST", `/node/${machine.id}/ip`, values);
     return `Saved the addresses of ${machine.givenName}.`;
   });

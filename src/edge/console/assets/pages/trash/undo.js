@@ -2,7 +2,9 @@
 
 import { ApiError, get, request, resync } from "../../core/api.js";
 import { writeButton } from "../../ui/buttons.js";
+import { confirm } from "../../ui/dialog.js";
 import { h } from "../../ui/dom.js";
+import { Canceled } from "../../ui/form.js";
 import { count } from "../../ui/format.js";
 import { notify } from "../../ui/toast.js";
 
@@ -27,6 +29,17 @@ export async function consequences(targets, subject = "this") {
     impact.retention &&
       h("p", { class: "soft" }, `An admin can restore ${subject} from the trash for ${impact.retention}.`),
   ];
+}
+
+/**
+ * Asks for confirmation if anything depends on the targets. Throws `Canceled` if the user declines.
+ * @param {string[]} targets
+ * @param {string} title
+ * @param {string} action
+ */
+export async function confirmConsequences(targets, title, action) {
+  const text = await consequences(targets);
+  if (text?.some(Boolean) && !(await confirm({ title, text, action }))) throw new Canceled();
 }
 
 /** @param {string[]} targets */
