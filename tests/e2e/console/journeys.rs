@@ -170,6 +170,8 @@ async fn company_takes_15_steps() {
     admin.sees("Add carol@ to group:oncall").await;
     capture(&admin.browser, "access-fix").await;
     let page = admin.browser.text().await;
+    let rule = page.find("Add a rule that allows it");
+    assert!(rule.is_some() && rule < page.find("Add carol@ to group:oncall"), "the narrowest fix is first: {page}");
     assert!(!page.contains("group:it") && !page.contains("quorumscale "), "{page}");
     admin.submit("Add carol@ to group:oncall", &[], &["Save"]).await;
     laptop.prints(&["status"], " db ").await;

@@ -1,9 +1,10 @@
 // Answers access questions from the policy, and offers the change that allows a connection.
 
 import { request } from "../../core/api.js";
-import { writeButton } from "../../ui/buttons.js";
+import { button, writeButton } from "../../ui/buttons.js";
+import { downloadCsv } from "../../ui/csv.js";
 import { h } from "../../ui/dom.js";
-import { callout, section } from "../../ui/layout.js";
+import { callout, help, section } from "../../ui/layout.js";
 import { pagedTable } from "../../ui/table.js";
 import { renderExplanation } from "../machines/explain.js";
 import { definedNames } from "../policy/hujson.js";
@@ -14,7 +15,7 @@ import { editablePolicy, savePolicy, unlessCanceled } from "../policy/save.js";
 import { lineHref } from "../policy/shown.js";
 import { nameList } from "../policy/tables.js";
 import { lineNumber } from "../policy/text.js";
-import { machineNamed } from "../machines/requests.js";
+import { machineAt } from "../machines/requests.js";
 
 /** @typedef {{ source: string, destination: string, protocol: string }} Question */
 
@@ -35,49 +36,62 @@ const explain = (question, policy) =>
 
 /**
  * @param {Question} question
- * @param {() => Promise<import("../../types").Children>} offerFixes
+ * @param {(resolved?: string) => Promise<import("../../types").Children>} offerFixes
  */
 export async function policyAnswer(question, offerFixes) {
   const access = await explain(question);
   if (!access) return null;
   if (!access.asked)
-    return callout("info", "One end has no machines yet", "Leave a field empty to list the rules for the other.");
+    return callout(
+      "info",
+      "No machines can make this connection",
+      renderExplanation({ access }),
+      "Leave a field empty to list the rules for the other.",
+    );
   const isAllowed = access.verdict === "allowed";
   const title = `${question.source} ${isAllowed ? "can" : access.allowed ? "can partly" : "cannot"} reach ${question.destination}`;
-  return callout(isAllowed ? "good" : "bad", title, renderExplanation({ access }), !isAllowed && (await offerFixes()));
+  return callout(
+    isAllowed ? "good" : "bad",
+    title,
+    renderExplanation({ access }),
+    !isAllowed && (await offerFixes(access.pairs[0]?.destination.node)),
+  );
 }
 
 /**
- * Returns a button for each way to allow a connection.
+ * Returns a button for each way to allow a connection, with the narrowest first.
  * @param {Question} question
  * @param {string} who The source's name in the policy.
  * @param {() => unknown} onSaved
+ * @param {string} [resolved] The machine, service or address that the server found for the destination.
  */
-export async function fixes(question, who, onSaved) {
-  const { login, target, port } = splitDestination(question.destination);
+export async function fixes(question, who, onSaved, resolved) {
+  const { login, target: typed, port } = splitDestination(question.destination);
+  // Rules cannot contain DNS names.
+  const target = resolved && /^[\w.-]+\.[a-z][\w-]*\.?$/i.test(typed) ? resolved : typed;
   /** @type {(policy: string, group: string) => string} */
   const withMember = (policy, group) => insert(policy, [{ path: ["groups", group], value: who }]).text;
   const groups = port && /^[^:]*@/.test(who) ? await helpfulGroups(question, withMember).catch(() => []) : [];
-  const machine = await machineNamed(target);
+  const machine = await machineAt(target);
   const preset = login
     ? { kind: "ssh", users: [login], sshDst: machine?.tags }
     : { ip: port ? [`${question.protocol || "tcp"}:${port}`] : [] };
   return h(
     "div",
     { class: "actions" },
-    groups.map((group) => {
-      const title = `Add ${who} to ${group}`;
-      return writeButton(
-        title,
-        () => savePolicy(`${title}?`, (policy) => withMember(policy, group)).then(onSaved, unlessCanceled),
-        { class: "main" },
-      );
-    }),
     writeButton(
       "Add a rule that allows it",
       async () =>
-        (await addRule({ src: [who], dst: [machine ? `machine:${target}` : target], ...preset })) && onSaved(),
+        (await addRule({ src: [who], dst: [machine ? `machine:${machine.givenName}` : target], ...preset })) &&
+        onSaved(),
+      { class: "main" },
     ),
+    groups.map((group) => {
+      const title = `Add ${who} to ${group}`;
+      return writeButton(title, () =>
+        savePolicy(`${title}?`, (policy) => withMember(policy, group)).then(onSaved, unlessCanceled),
+      );
+    }),
   );
 }
 
@@ -109,9 +123,14 @@ async function helpfulGroups(question, withMember) {
  * @param {string} [policy] A draft.
  */
 export async function matchingRules(subject, policy) {
-  const { matches } = await request("POST", "/policy/explain/rules", { subject, policy });
+  const { matches, members = {} } = await request("POST", "/policy/explain/rules", { subject, policy });
   const rows = matches.map(({ users, ports, lineNumber: line, postures = [] }) => [
-    nameList(users),
+    [
+      nameList(users),
+      users.map(
+        (name) => members[name] && h("div", { class: "soft" }, `${name}: ${members[name].join(", ") || "no members"}`),
+      ),
+    ],
     ports.join(", "),
     postures.join(", ") || "Any",
     line ? h("a", { href: lineHref(line) }, `Line ${line}`) : "Default",
@@ -119,5 +138,43 @@ export async function matchingRules(subject, policy) {
   return section(
     { title: `Rules for ${subject}` },
     pagedTable(["Who", "Can reach", "Postures", "Rule"], rows, "No rule applies."),
+  );
+}
+
+/**
+ * Lists the people and machines that can reach a destination.
+ * @param {string} destination
+ * @param {string} protocol
+ * @param {string} policy
+ */
+export async function allowedSources(destination, protocol, policy) {
+  const { sources, notes } = await request("POST", "/policy/explain/sources", { destination, protocol, policy });
+  const rows = sources.map(({ user, node, nodeId, tags, destinations }) => [
+    user || nameList(tags),
+    nodeId ? h("a", { href: `#/machines/${nodeId}` }, node) : h("span", { class: "soft" }, "No active machine"),
+    destinations.join(", "),
+  ]);
+  const save = () =>
+    downloadCsv(
+      `access-${new Date().toISOString().slice(0, 10)}.csv`,
+      ["Destination", "Protocol", "User", "Email", "Machine", "Machine ID", "Tags", "Reaches"],
+      sources.map(({ user, email, node, nodeId, tags, destinations }) => [
+        destination,
+        protocol || "tcp",
+        user,
+        email,
+        node,
+        nodeId,
+        tags.join(" "),
+        destinations.join(" "),
+      ]),
+    );
+  return section(
+    {
+      title: `Who can reach ${destination}`,
+      actions: rows.length > 0 && button("Export CSV", save, { icon: "download" }),
+    },
+    pagedTable(["Person or tags", "Machine", "Reaches"], rows, "No person or machine can reach it."),
+    notes.map((note) => help(`Note: ${note}.`)),
   );
 }

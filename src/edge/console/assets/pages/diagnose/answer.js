@@ -5,14 +5,14 @@ import { href, query } from "../../core/url.js";
 import { h } from "../../ui/dom.js";
 import { callout, help, section } from "../../ui/layout.js";
 import { pagedTable } from "../../ui/table.js";
-import { machineNamed } from "../machines/requests.js";
+import { machineAt } from "../machines/requests.js";
 import { activePolicy } from "../policy/active.js";
 import { Draft } from "../policy/draft.js";
 import { isNameOf, policyName } from "../policy/names.js";
 import { loadPickers } from "../policy/pickers.js";
 import { RULES, partsOf, ruleRows } from "../policy/tables.js";
 import { accessSection } from "../users/access.js";
-import { fixes, matchingRules, policyAnswer, splitDestination } from "./access.js";
+import { allowedSources, fixes, matchingRules, policyAnswer, splitDestination } from "./access.js";
 import { report } from "./report.js";
 
 /** @typedef {import("./access.js").Question} Question */
@@ -31,7 +31,7 @@ export async function answer(app, question, askAgain) {
   if (app.isMember) return report(app, await request("POST", "/diagnose", question));
   const [draft, isDraft] = [new Draft(await activePolicy()), query().get("version") === "draft"];
   const policy = isDraft ? draft.text : draft.original;
-  if (!question.source) return whoCanReach(question.destination, policy);
+  if (!question.source) return whoCanReach(question, policy);
   const source = await identifySource(question.source, draft.original);
   if (question.destination)
     return [
@@ -49,8 +49,11 @@ export async function answer(app, question, askAgain) {
  * @param {string} policy
  */
 async function identifySource(typed, policy) {
-  // The server resolves DNS names.
-  const { name, machine } = typed.includes(".") ? { name: typed } : await (await loadPickers(policy)).identify(typed);
+  const at = /^[^@:]+\.[^@:]*$/.test(typed) ? await machineAt(typed) : undefined;
+  // The server resolves addresses.
+  const { name, machine } = typed.includes(".")
+    ? { name: at?.givenName ?? typed, machine: at }
+    : await (await loadPickers(policy)).identify(typed);
   const found = name.includes("@")
     ? (await get(`/user/search?q=${encodeURIComponent(name.replace(/@$/, ""))}`)).users
     : [];
@@ -60,16 +63,14 @@ async function identifySource(typed, policy) {
 }
 
 /**
- * @param {string} destination
+ * @param {Question} question
  * @param {string} policy
  */
-async function whoCanReach(destination, policy) {
-  const { target, port } = splitDestination(destination);
-  const machine = await machineNamed(target);
-  if (!machine && /^[a-z][\w-]*$/i.test(target))
-    throw new Error(`No machine is named "${target}". Enter a machine, tag, service or address.`);
-  if (!isSet(target) && !port) throw new Error(`Add a port to see who can reach it, as in ${target}:443.`);
-  if (!isSet(target)) return matchingRules(machine ? `${machine.ipAddresses[0]}:${port}` : destination, policy);
+async function whoCanReach({ destination, protocol }, policy) {
+  const { login, target, port } = splitDestination(destination);
+  if (port && !login)
+    return Promise.all([allowedSources(destination, protocol, policy), matchingRules(destination, policy)]);
+  if (!isSet(target)) throw new Error(`Add a port to see who can reach it, as in ${target}:443.`);
   const names = ["*", target, target.startsWith("tag:") ? "autogroup:tagged" : "autogroup:member"];
   const rows = ruleRows(policy).filter(
     (row) => row.isOn && partsOf(row).some(({ destinations }) => destinations.some((name) => names.includes(name))),
@@ -91,7 +92,8 @@ async function connection(app, { destination, protocol }, { name, person, who },
   const own = person ? (await get(`/machines?userId=${person.id}&limit=10`)).machines : [];
   const tested = (own.find(({ online }) => online) ?? own[0])?.givenName;
   const asked = { source: tested ?? name, destination, protocol };
-  const offer = async () => app.canChangeNetwork && fixes(asked, who, askAgain);
+  const offer = async (/** @type {string | undefined} */ resolved) =>
+    app.canChangeNetwork && fixes(asked, who, askAgain, resolved);
   const about =
     person &&
     help([
@@ -105,10 +107,17 @@ async function connection(app, { destination, protocol }, { name, person, who },
           ".",
         ]),
     ]);
+  if (person?.disabled)
+    return callout(
+      "bad",
+      `${person.name} cannot reach ${destination}`,
+      "The user is disabled, so no rule applies to them. ",
+      h("a", { href: `#/users/${person.id}` }, "View the user"),
+    );
   if (!isSet(asked.source) && !isSet(target)) {
     const diagnosis = await request("POST", "/diagnose", asked);
     const isDenied = diagnosis.findings.some(({ code }) => code === "policyDenied" || code === "sshDenied");
-    return [about, report(app, diagnosis, isDenied && (await offer()))];
+    return [about, report(app, diagnosis, isDenied && (await offer(diagnosis.destination.name)))];
   }
   if (port) return [about, await policyAnswer(asked, offer)];
   return [

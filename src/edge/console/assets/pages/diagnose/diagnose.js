@@ -74,7 +74,7 @@ export default async function diagnosePage(app) {
     "or check Tailscale SSH with ",
     h("code", {}, "root@db"),
     ".",
-    !app.isMember && " Leave one field empty to list the rules for the other.",
+    !app.isMember && " Fill in only a destination to see who can reach it, or only a source to list its rules.",
   ]);
   return h("div", {}, header, card({}, form, hint), output, overview);
 }

@@ -40,3 +40,10 @@ export async function machineNamed(name) {
   const { machines } = await get(`/machines?search=${encodeURIComponent(name)}`);
   return machines.find(({ givenName }) => givenName === name.toLowerCase());
 }
+
+/** @param {string} name A machine's name or MagicDNS name. */
+export async function machineAt(name) {
+  const [label = "", ...domain] = name.toLowerCase().replace(/\.$/, "").split(".");
+  const machine = await machineNamed(label);
+  return !domain.length || machine?.dnsName.replace(/\.$/, "") === [label, ...domain].join(".") ? machine : undefined;
+}
