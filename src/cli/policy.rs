@@ -8,6 +8,7 @@ mod preview;
 use super::context::Context;
 use super::error::Error;
 use super::input::read_text;
+use super::table::sanitize;
 use clap::{Args, Subcommand};
 use quorumscale_api::route::V1;
 use quorumscale_api::types::PolicyComparison;
@@ -27,6 +28,7 @@ pub(super) const EXAMPLES: &[&str] = &[
     "policy explain tag tag:server alice",
     "policy preview alice",
     "policy preview 100.64.0.3:443 -f policy.hujson",
+    "policy who db:5432",
     "policy history",
     "policy diff 1 2",
     "policy rollback 1",
@@ -63,8 +65,10 @@ enum Command {
     Explain(explain::ExplainArgs),
     /// List the rules that apply to a user or a destination
     ///
-    /// SUBJECT is a user's name, email address or ID, or a destination as IP:PORT or svc:NAME:PORT.
+    /// SUBJECT is a user, group, tag or node, or a destination with its port, as in "db:5432" or "svc:web:443".
     Preview(preview::PreviewArgs),
+    /// List the users and nodes that can reach a destination
+    Who(preview::WhoArgs),
     /// List policy versions, or print one version
     History(history::Selector),
     /// Compare two policy versions, by default the previous and the current one
@@ -148,6 +152,7 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
         Command::Test(args) => explain::test(context, args).await,
         Command::Explain(args) => explain::explain(context, args).await,
         Command::Preview(args) => preview::run(context, args).await,
+        Command::Who(args) => preview::who(context, args).await,
         Command::History(selector) => history::show(context, selector).await,
         Command::Diff(versions) => history::diff(context, versions).await,
         Command::Rollback(selector) => history::rollback(context, selector).await,
@@ -185,7 +190,7 @@ impl File {
 
 /// Formats the access changes, one per line.
 fn access_changes(comparison: &PolicyComparison) -> String {
-    let mut text: String = comparison.changes.iter().map(|change| format!("{}\n", change.text)).collect();
+    let mut text: String = comparison.changes.iter().map(|change| format!("{}\n", sanitize(&change.text))).collect();
     if comparison.changes.is_empty() && comparison.complete {
         text.push_str("Nobody gains or loses access.\n");
     }

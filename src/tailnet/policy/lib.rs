@@ -232,6 +232,11 @@ impl PolicyError {
 }
 
 impl Policy {
+    /// Returns whether `groups` defines the group.
+    pub fn defines_group(&self, name: &str) -> bool {
+        self.names.groups.contains_key(name)
+    }
+
     /// Returns whether `tagOwners` defines the tag.
     pub fn defines_tag(&self, tag: &Tag) -> bool {
         self.tag_owners.contains_key(tag)

@@ -186,7 +186,9 @@ fn work_is_linear_in_the_policy() {
         Policy::check_within(&text, &state, &budgets[0]).expect("a valid policy");
         assert_eq!(trials_within(&text, &state, &budgets[1]).expect("tests run").passed, 4);
         assert!(
-            compare_within(&text, &uniform(n, 9000), &state, &budgets[2]).expect("comparison succeeds").is_complete
+            compare_within(&text, &uniform(n, 9000), &state, &[], &budgets[2])
+                .expect("comparison succeeds")
+                .is_complete
         );
         budgets.map(|budget| budget.steps())
     };
@@ -230,7 +232,7 @@ fn every_operation_stops_at_its_budget() {
         assert!(checked.0.starts_with("running tests[0]: ") && checked.0.contains(reason), "{checked}");
         assert!(!checked.is_failed_test());
         assert_eq!(trials_within(&text, &state, &budget()), Err(checked));
-        assert!(!compare_within("{}", &text, &state, &budget()).expect("both are valid").is_complete);
+        assert!(!compare_within("{}", &text, &state, &[], &budget()).expect("both are valid").is_complete);
         for question in [
             access("alice@", "tag:t0:1000"),
             Question::Ssh { source: "alice@".into(), destination: "l0@tag:t0".into() },
@@ -289,7 +291,9 @@ fn large_realistic_policy_fits_budget() {
     assert_eq!(trials(&text, &state).expect("tests run").passed, 2 * tests);
     let budgets = [(); 3].map(|()| Budget::of(&state));
     assert!(
-        compare_within(&text, &text.replace(":443", ":8443"), &state, &budgets[0]).expect("valid policies").is_complete
+        compare_within(&text, &text.replace(":443", ":8443"), &state, &[], &budgets[0])
+            .expect("valid policies")
+            .is_complete
     );
     explain_within(&text, &state, &access("autogroup:member", "tag:t0:443"), &budgets[1]).expect("query succeeds");
     let route = Question::Route { prefix: "0.0.0.0/0".into(), node: "1".into() };

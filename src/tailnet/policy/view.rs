@@ -60,7 +60,7 @@ impl PolicyView {
         Self::of(policy, classes)
     }
 
-    fn of(policy: Arc<Policy>, classes: Classes) -> Self {
+    pub(super) fn of(policy: Arc<Policy>, classes: Classes) -> Self {
         Self {
             policy,
             classes,

@@ -56,7 +56,7 @@ impl PolicyView {
     }
 
     pub fn defines_group(&self, name: &str) -> bool {
-        self.policy.names.groups.contains_key(name)
+        self.policy.defines_group(name)
     }
 
     pub fn defined_groups(&self) -> impl Iterator<Item = &String> {

@@ -11,15 +11,18 @@ use crate::{Options, types};
 use axum::extract::State;
 use quorumscale_admin::error::OperationError;
 use quorumscale_admin::formats;
-use quorumscale_admin::policy::validation::{preview, refused, text, validate};
+use quorumscale_admin::policy::validation::{refused, text, validate};
 use quorumscale_admin::policy::workers::READS;
+use quorumscale_policy::PolicyError;
 use quorumscale_policy::comparison::{self, AccessChange};
 use quorumscale_policy::explain::{
-    ExplainError, Explanation, PreviewMatch, PreviewSubject, Question, Trials, explain_within, trials_within,
+    AllowedSources, ExplainError, Explanation, PreviewMatch, PreviewSubject, Question, Trials, allowed_sources,
+    explain_within, group_members, preview, trials_within,
 };
 use quorumscale_state::State as View;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// Returns the operations that test, compare and explain policies.
@@ -74,6 +77,14 @@ pub fn operations() -> Vec<Operation> {
         operation!(V1::explainTag, post, "/policy/explain/tag", "Explains whether a user can assign a tag", tag)
             .changes_nothing(),
         operation!(
+            V1::explainSources,
+            post,
+            "/policy/explain/sources",
+            "Lists the users and nodes that can reach a destination",
+            sources,
+        )
+        .changes_nothing(),
+        operation!(
             V1::previewRules,
             post,
             "/policy/explain/rules",
@@ -113,11 +124,13 @@ async fn compare(
     ReadState(view): ReadState,
     Body(body): Body<Proposed>,
 ) -> Result<Json<types::PolicyComparison>, OperationError> {
+    let (requestable, _) = quorumscale_admin::access::rules(&options);
     let compared = READS.run(&options, view, move |view, budget| {
-        validate(view, &body.policy, budget)?;
-        comparison::compare_within(&text(view, None), &body.policy, view, budget)
+        let warnings = validate(view, &body.policy, &requestable, budget)?;
+        let found = comparison::compare_within(&text(view, None), &body.policy, view, &requestable, budget)?;
+        Ok::<_, PolicyError>((found, warnings))
     });
-    let found = compared.await?.map_err(|error| refused("comparing policies", &error))?;
+    let (found, warnings) = compared.await?.map_err(|error| refused("comparing policies", &error))?;
     let change = |change: AccessChange| types::AccessChange {
         change: if change.is_loss { "lost" } else { "gained" }.into(),
         sources: change.sources,
@@ -133,6 +146,7 @@ async fn compare(
         losing_machines: found.losing_machines,
         gaining_machines: found.gaining_machines,
         complete: found.is_complete,
+        warnings,
     }))
 }
 
@@ -241,8 +255,32 @@ async fn tag(
 }
 
 #[derive(Deserialize, JsonSchema)]
+struct SourcesQuestion {
+    /// The destination and port, such as `db:5432`, `tag:db:5432` or `svc:web:443`.
+    destination: String,
+    /// The protocol. The default is `tcp`.
+    #[serde(default)]
+    protocol: String,
+    /// A policy to evaluate instead of the active one.
+    #[schemars(with = "Option<formats::Policy>")]
+    policy: Option<String>,
+}
+
+async fn sources(
+    State(options): State<Arc<Options>>,
+    ReadState(view): ReadState,
+    Body(body): Body<SourcesQuestion>,
+) -> Result<Json<AllowedSources>, OperationError> {
+    let SourcesQuestion { destination, protocol, policy } = body;
+    let found = READS.run(&options, view, move |view, budget| {
+        allowed_sources(&text(view, policy), view, &destination, &protocol, budget)
+    });
+    found.await?.map(Json).map_err(failed)
+}
+
+#[derive(Deserialize, JsonSchema)]
 struct Preview {
-    /// A user's name, email address or ID, or a destination such as `100.64.0.4:443` or `svc:web:443`.
+    /// A user, group, tag or node, or a destination such as `db:5432`, `100.64.0.4:443` or `svc:web:443`.
     subject: String,
     /// A policy to evaluate instead of the active one.
     #[schemars(with = "Option<formats::Policy>")]
@@ -252,6 +290,8 @@ struct Preview {
 #[derive(JsonSchema, Serialize)]
 struct PreviewedRules {
     matches: Vec<PreviewMatch>,
+    /// The enabled users in each group among the rules' sources.
+    members: BTreeMap<String, Vec<String>>,
 }
 
 async fn rules(
@@ -260,13 +300,19 @@ async fn rules(
     Body(body): Body<Preview>,
 ) -> Result<Json<PreviewedRules>, OperationError> {
     const ACTION: &str = "previewing policy";
-    let subject = PreviewSubject::destination(&body.subject).unwrap_or(PreviewSubject::User(body.subject));
-    let matches = preview(&options, view, body.policy, subject).await?.map_err(|error| match error {
+    let subject = PreviewSubject::destination(&body.subject).unwrap_or(PreviewSubject::Named(body.subject));
+    let policy = body.policy;
+    let found = READS.run(&options, view, move |view, budget| {
+        let policy = text(view, policy);
+        let matches = preview(&policy, view, &subject, budget)?;
+        Ok::<_, ExplainError>(PreviewedRules { members: group_members(&policy, view, &matches, budget)?, matches })
+    });
+    found.await?.map(Json).map_err(|error| match error {
         ExplainError::Policy(error) => refused(ACTION, &error),
-        ExplainError::Question(_) => OperationError::not_found(ACTION)
-            .because(format!("{error}. For a destination, use IP:PORT or svc:NAME:PORT")),
-    })?;
-    Ok(Json(PreviewedRules { matches }))
+        ExplainError::Question(_) => {
+            OperationError::not_found(ACTION).because(format!("{error}. For a destination, use IP:PORT or NAME:PORT"))
+        }
+    })
 }
 
 async fn respond(
@@ -275,14 +321,16 @@ async fn respond(
     policy: Option<String>,
     question: Question,
 ) -> Result<Json<Explanation>, OperationError> {
+    let found =
+        READS.run(options, view, move |view, budget| explain_within(&text(view, policy), view, &question, budget));
+    found.await?.map(Json).map_err(failed)
+}
+
+fn failed(error: ExplainError) -> OperationError {
     const ACTION: &str = "explaining policy";
-    match READS
-        .run(options, view, move |view, budget| explain_within(&text(view, policy), view, &question, budget))
-        .await?
-    {
-        Ok(explanation) => Ok(Json(explanation)),
-        Err(ExplainError::Policy(error)) => Err(refused(ACTION, &error)),
+    match error {
+        ExplainError::Policy(error) => refused(ACTION, &error),
         // The request refers to something that does not exist.
-        Err(error @ ExplainError::Question(_)) => Err(OperationError::not_found(ACTION).because(error)),
+        error @ ExplainError::Question(_) => OperationError::not_found(ACTION).because(error),
     }
 }

@@ -167,6 +167,23 @@ async fn compare_proposed_with_active_policy() {
 }
 
 #[tokio::test]
+async fn previews_name_warnings_and_sources() {
+    let world = World::new();
+    world.join("laptop", Owner::User(world.user("alice").await)).await;
+    world.join("db", Owner::User(world.user("bob").await)).await;
+    let policy = r#"{"groups": {"group:dev": ["alice@", "bob@exmaple.com"]},
+        "grants": [{"src": ["group:dev"], "dst": ["bob@"], "ip": ["5432"]}]}"#;
+    let compared = world.ok("POST", "/policy/compare", json!({"policy": policy})).await;
+    assert_eq!(compared["warnings"][0]["subject"], "bob@exmaple.com");
+    let found = world.ok("POST", "/policy/explain/sources", json!({"destination": "db:5432", "policy": policy})).await;
+    let laptop =
+        json!({"user": "alice", "email": "", "node": "laptop", "nodeId": "1", "tags": [], "destinations": ["db"]});
+    assert_eq!(found["sources"], json!([laptop]));
+    let rules = world.ok("POST", "/policy/explain/rules", json!({"subject": "db:5432", "policy": policy})).await;
+    assert_eq!(rules["members"], json!({"group:dev": ["alice"]}));
+}
+
+#[tokio::test]
 async fn every_operation_rejects_an_oversized_policy() {
     let world = World::new();
     let ports = (1..=1500).map(|port| port.to_string()).collect::<Vec<_>>();

@@ -1,5 +1,6 @@
 //! Policy versions and comparisons.
 
+use quorumscale_policy::Diagnostic;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -59,6 +60,8 @@ pub struct PolicyComparison {
     pub gaining_machines: usize,
     /// False if the policies are too large to compare completely.
     pub complete: bool,
+    /// The warnings about the proposed policy.
+    pub warnings: Vec<Diagnostic>,
 }
 
 /// A group of nodes that gain or lose the same access.
@@ -69,8 +72,9 @@ pub struct AccessChange {
     pub change: String,
     /// Users, tags and groups in policy syntax, and nodes by name.
     pub sources: Vec<String>,
+    /// Empty for a permission or a setting.
     pub destinations: Vec<String>,
-    /// Ports as in a policy (`443`, `udp:53`), `ssh as root`, or an application's capability.
+    /// Ports as in a policy (`443`, `udp:53`), `ssh as root`, an application's capability, a permission or a setting.
     pub access: String,
     /// The number of nodes that currently match the sources.
     pub source_machines: usize,

@@ -1,8 +1,8 @@
 //! Validates and previews a policy against the current state.
 
-use crate::Options;
 use crate::error::OperationError;
 use crate::policy::workers::{READS, WRITES};
+use crate::{Options, access};
 use quorumscale_policy::explain::{self, ExplainError, PreviewMatch, PreviewSubject};
 use quorumscale_policy::{Budget, Diagnosis, Diagnostic, Policy, PolicyError};
 use quorumscale_state::{Command, State as View};
@@ -16,8 +16,16 @@ pub fn refused(action: impl Into<String>, error: &PolicyError) -> OperationError
 
 /// Validates a policy against the current state. Rejects an empty policy, which would open the whole tailnet and
 /// usually comes from a failed script.
-fn diagnosis(view: &View, text: &str, budget: &Budget) -> Diagnosis {
-    let diagnosis = Policy::diagnose(text, view, budget);
+fn diagnosis(view: &View, text: &str, requestable: &[String], budget: &Budget) -> Diagnosis {
+    let mut diagnosis = Policy::diagnose(text, view, budget);
+    if let Ok(policy) = &diagnosis.policy {
+        let undefined = requestable.iter().filter(|group| !policy.defines_group(group)).map(|group| {
+            Diagnostic::general(format!(
+                "the requestable group {group:?} does not exist: define it, or remove it from access_requests.groups"
+            ))
+        });
+        diagnosis.warnings.splice(..0, undefined);
+    }
     match diagnosis.policy.is_ok().then(|| Policy::refuse_empty(text)) {
         Some(Err(error)) => Diagnosis::rejected(error),
         _ => diagnosis,
@@ -26,12 +34,18 @@ fn diagnosis(view: &View, text: &str, budget: &Budget) -> Diagnosis {
 
 /// Returns all errors and warnings of a policy, without applying it.
 pub async fn diagnose(options: &Options, view: Arc<View>, text: String) -> Result<Diagnosis, OperationError> {
-    READS.run(options, view, move |view, budget| diagnosis(view, &text, budget)).await
+    let (requestable, _) = access::rules(options);
+    READS.run(options, view, move |view, budget| diagnosis(view, &text, &requestable, budget)).await
 }
 
 /// Validates a policy against the current state, and returns its warnings.
-pub fn validate(view: &View, text: &str, budget: &Budget) -> Result<Vec<Diagnostic>, PolicyError> {
-    let Diagnosis { policy, warnings, .. } = diagnosis(view, text, budget);
+pub fn validate(
+    view: &View,
+    text: &str,
+    requestable: &[String],
+    budget: &Budget,
+) -> Result<Vec<Diagnostic>, PolicyError> {
+    let Diagnosis { policy, warnings, .. } = diagnosis(view, text, requestable, budget);
     policy.map(|_| warnings)
 }
 
@@ -44,7 +58,8 @@ pub async fn validate_for_write(
     let command =
         Command::PutPolicy { text: text.clone(), author: String::new(), expected_version: None, restores: None };
     options.cluster.check_large(command).map_err(|error| OperationError::write("setting policy", error.into()))?;
-    WRITES.run(options, view, move |view, budget| validate(view, &text, budget)).await
+    let (requestable, _) = access::rules(options);
+    WRITES.run(options, view, move |view, budget| validate(view, &text, &requestable, budget)).await
 }
 
 /// Lists the rules of the given policy, or else the active one, that apply to a subject.

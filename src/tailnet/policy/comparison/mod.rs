@@ -3,10 +3,16 @@
 //! Nodes that both policies treat identically form one endpoint, as does each subnet and each service. The comparison
 //! looks at the traffic allowed into each endpoint, so its cost grows with the number of endpoints, not with the number
 //! of node pairs. Identical changes are merged, and described in terms of groups, tags and users where possible.
+//!
+//! `permits` compares the traffic, `permissions` what users and tags may do, and `settings` the rest of a node's map.
 
+#[cfg(test)]
+mod completeness;
 mod endpoints;
 mod names;
+mod permissions;
 mod permits;
+mod settings;
 #[cfg(test)]
 mod tests;
 
@@ -14,22 +20,23 @@ use super::alias::Alias;
 use super::bit_set::BitSet;
 use super::budget::{Budget, OverBudget};
 use super::classes::Classes;
-use super::tailnet::Tailnet;
-use super::{Policy, PolicyError, membership};
+use super::tailnet::{PolicyUser, Tailnet};
+use super::{Policy, PolicyError, PolicyView, membership};
 use endpoints::Endpoints;
-use names::Names;
+use names::{Names, Side};
 use permits::{Access, Permit, Permits, Service};
-use quorumscale_state::{ServiceName, State};
+use quorumscale_state::{ServiceName, State, UserId};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::sync::Arc;
 
 /// The maximum number of changes that a comparison lists.
-const MAX_CHANGES: usize = 50;
+const MAX_CHANGES: usize = 500;
 
 /// The differences in access between two policies.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Comparison {
-    /// The changes, with losses first, and then ordered by the number of affected nodes.
+    /// The changes, with losses first. Changes in traffic are ordered by the number of affected nodes.
     pub changes: Vec<AccessChange>,
     /// The number of changes omitted from `changes`.
     pub more: usize,
@@ -47,7 +54,7 @@ pub struct AccessChange {
     /// Policy aliases, or the names of individual nodes.
     pub sources: Vec<String>,
     pub destinations: Vec<String>,
-    /// Ports in policy syntax (`443`, `udp:53`), `ssh as root`, or an application capability.
+    /// Ports in policy syntax (`443`, `udp:53`), `ssh as root`, an application capability, a permission or a setting.
     pub access: String,
     /// The number of existing nodes among the sources. The next field counts the destinations.
     pub source_machines: usize,
@@ -68,13 +75,20 @@ struct Kind {
 
 /// Compares `before`, a current or earlier policy, with `after`.
 pub fn compare(before: &str, after: &str, state: &State) -> Result<Comparison, PolicyError> {
-    compare_within(before, after, state, &Budget::of(state))
+    compare_within(before, after, state, &[], &Budget::of(state))
 }
 
-/// Like [`compare`], with the caller's budget.
-pub fn compare_within(before: &str, after: &str, state: &State, budget: &Budget) -> Result<Comparison, PolicyError> {
-    let policies = [&Policy::parse_submitted(before, state)?, &Policy::parse_submitted(after, state)?];
-    let mut comparison = compare_policies(policies, [before, after], state, budget).unwrap_or_default();
+/// Like [`compare`], with the groups that users can request and the caller's budget.
+pub fn compare_within(
+    before: &str,
+    after: &str,
+    state: &State,
+    requestable: &[String],
+    budget: &Budget,
+) -> Result<Comparison, PolicyError> {
+    let parsed = [Policy::parse_submitted(before, state)?, Policy::parse_submitted(after, state)?].map(Arc::new);
+    let policies = [&*parsed[0], &*parsed[1]];
+    let mut comparison = compare_policies(&parsed, [before, after], state, requestable, budget).unwrap_or_default();
     // Access from outside the tailnet comes first, so that it is never left out.
     let (shared, is_complete) = super::sharing::comparison::changes(policies, state);
     comparison.changes.splice(..0, shared);
@@ -84,17 +98,22 @@ pub fn compare_within(before: &str, after: &str, state: &State, budget: &Budget)
 }
 
 fn compare_policies(
-    policies: [&Policy; 2],
+    parsed: &[Arc<Policy>; 2],
     texts: [&str; 2],
     state: &State,
+    requestable: &[String],
     budget: &Budget,
 ) -> Result<Comparison, OverBudget> {
+    let policies = [&*parsed[0], &*parsed[1]];
+    let is_defined = |group: &&String| policies.iter().any(|policy| policy.defines_group(group));
     let tags: BTreeSet<_> = policies.iter().flat_map(|policy| policy.tag_owners.keys()).collect();
     let services: BTreeSet<_> = policies.into_iter().flat_map(named_services).collect();
     // Placeholders reveal changes for users and tags that have no node yet, and for services that don't exist yet.
     let [before, after] = [0, 1].map(|side| {
         let state = &quorumscale_state::policy_names::for_text(state, texts[side]);
-        let mut tailnet = Tailnet::of(state, policies[side]).with_placeholders(tags.iter().copied());
+        let mut tailnet = Tailnet::of(state, policies[side]);
+        tailnet.users.extend(requestable.iter().filter(is_defined).enumerate().map(|(n, group)| requester(n, group)));
+        let mut tailnet = tailnet.with_placeholders(tags.iter().copied());
         tailnet.add_placeholder_services(services.iter().copied());
         tailnet
     });
@@ -105,10 +124,32 @@ fn compare_policies(
     let endpoints = Endpoints::of(&old, &new, budget)?;
     let mut found = Blocks::default();
     let is_complete = found.collect(&endpoints, &mut Permits::new(&endpoints, [&old, &new], budget)?).is_ok();
-    // The changes that were found are reported even if the search used up the budget.
+    let blocks = found.merged();
+    let views = [PolicyView::of(parsed[0].clone(), old), PolicyView::of(parsed[1].clone(), new)];
+    // Each later step has its own budget, so that the changes are reported even if one search used up its budget.
+    let (mut granted, other) = (Vec::new(), &budget.renewed());
+    let has_permissions = permissions::compare(&views, state, requestable, other, &mut granted).is_ok();
+    let mut settings = settings::Changes::new(&views, state, &endpoints, other);
+    let has_settings = settings.collect(!blocks.is_empty() || !granted.is_empty()).is_ok();
     let budget = &budget.renewed();
     let names = Names::new(state, &endpoints, policies, &users, budget)?;
-    Ok(Comparison { is_complete, ..describe(found.merged(), &names, budget)? })
+    let mut comparison = describe(blocks, &settings.found, &endpoints, &names, budget)?;
+    comparison.changes.append(&mut granted);
+    comparison.changes.sort_by_key(|change| !change.is_loss);
+    Ok(Comparison { is_complete: is_complete && has_permissions && has_settings, ..comparison })
+}
+
+/// Returns a user who represents the future temporary members of a group. Real IDs count up from 1.
+fn requester(number: usize, group: &str) -> PolicyUser {
+    PolicyUser {
+        id: UserId(u64::MAX - number as u64),
+        name: format!("temporary members of {group}"),
+        email: String::new(),
+        provider_id: String::new(),
+        roles: Vec::new(),
+        groups: vec![group.to_owned()],
+        bindings: Default::default(),
+    }
 }
 
 /// Returns the services that a policy's rules name.
@@ -119,13 +160,21 @@ fn named_services(policy: &Policy) -> impl Iterator<Item = &ServiceName> {
 }
 
 /// Describes the largest changes.
-fn describe(blocks: Vec<(Kind, BitSet, BitSet)>, names: &Names, budget: &Budget) -> Result<Comparison, OverBudget> {
+fn describe(
+    blocks: Vec<(Kind, BitSet, BitSet)>,
+    settings: &BTreeMap<(bool, String), BitSet>,
+    endpoints: &Endpoints,
+    names: &Names,
+    budget: &Budget,
+) -> Result<Comparison, OverBudget> {
     budget.spend(blocks.iter().map(|(_, from, to)| from.len() + to.len()).sum())?;
     let [losing_machines, gaining_machines] = [false, true].map(|is_gain| {
         let mut all = BitSet::default();
         let matching = blocks.iter().filter(|(kind, ..)| kind.is_gain == is_gain);
         matching.for_each(|(_, from, _)| all.add(from));
-        names.machines(&all)
+        let mut devices = endpoints.devices_of(&all);
+        settings.iter().filter(|(key, _)| key.0 == is_gain).for_each(|(_, others)| devices.add(others));
+        names.count(&devices)
     });
     // There may be many changes, so only name those that are listed.
     let mut blocks: Vec<_> = blocks
@@ -133,18 +182,26 @@ fn describe(blocks: Vec<(Kind, BitSet, BitSet)>, names: &Names, budget: &Budget)
         .map(|(kind, from, to)| ((kind.is_gain, Reverse(names.machines(&from) * names.machines(&to)), kind, from), to))
         .collect();
     blocks.sort();
-    let mut changes = Vec::new();
-    let mut blocks = blocks.into_iter();
-    while changes.len() < MAX_CHANGES
-        && let Some(((.., kind, from), to)) = blocks.next()
-    {
-        let (from, to) = (names.of(&from, budget)?, names.of(&to, budget)?);
-        // A change that affects only some of a user's future nodes has no name.
-        if !from.is_empty() && !to.is_empty() {
-            changes.push(names::change(&kind, &from, &to));
+    // A change that affects only some of a user's future nodes has no name.
+    let of_traffic = blocks.iter().map(|((.., kind, from), to)| -> Result<Option<AccessChange>, OverBudget> {
+        let (from, to) = (names.of(from, budget)?, names.of(to, budget)?);
+        (!from.is_empty() && !to.is_empty()).then(|| names::change(kind, &from, &to, budget)).transpose()
+    });
+    let of_settings =
+        settings.iter().map(|((is_gain, setting), devices)| -> Result<Option<AccessChange>, OverBudget> {
+            let mut side = Side::default();
+            names.add_devices(&mut side, devices, budget)?;
+            (!side.is_empty()).then(|| names::change_of(*is_gain, &side, setting, budget)).transpose()
+        });
+    let (mut changes, mut more) = (Vec::new(), blocks.len() + settings.len());
+    for change in of_traffic.chain(of_settings).map_while(Result::ok) {
+        changes.extend(change);
+        more -= 1;
+        if changes.len() == MAX_CHANGES {
+            break;
         }
     }
-    Ok(Comparison { changes, more: blocks.len(), losing_machines, gaining_machines, is_complete: true })
+    Ok(Comparison { changes, more, losing_machines, gaining_machines, is_complete: true })
 }
 
 /// The changes found so far, with their sources and destinations.

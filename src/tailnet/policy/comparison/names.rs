@@ -14,8 +14,9 @@ use super::{AccessChange, Kind};
 use quorumscale_state::{Owner, State};
 use std::collections::BTreeMap;
 
-/// The maximum number of names on each side of a change.
-const MAX_NAMES: usize = 4;
+/// A name is in a list and in a sentence, and both are copied into the response.
+const COPIES: usize = 4;
+const BYTES_PER_NAME: usize = 50;
 
 /// Finds names for sets of endpoints.
 pub(super) struct Names<'e> {
@@ -46,8 +47,6 @@ pub(super) struct Side {
     pub names: Vec<String>,
     phrases: Vec<String>,
     is_singular: bool,
-    /// The number of nodes and ranges that `names` omits.
-    more: usize,
     /// The total number of nodes.
     pub machines: usize,
 }
@@ -55,6 +54,13 @@ pub(super) struct Side {
 impl Side {
     pub fn is_empty(&self) -> bool {
         self.names.is_empty()
+    }
+
+    pub fn add(&mut self, name: String, phrase: String, is_singular: bool) {
+        self.is_singular = is_singular && self.names.is_empty();
+        // One long name can appear in every change.
+        self.names.push(shortened(name));
+        self.phrases.push(shortened(phrase));
     }
 }
 
@@ -92,6 +98,10 @@ impl<'e> Names<'e> {
             let Some(user) = state.user(*user) else { continue };
             labels.push(label(&format!("{}@", user.name), format!("{}'s machines", user.name), devices.clone()));
         }
+        for user in policy_users.iter().filter(|user| state.user(user.id).is_none()) {
+            let devices = users.get(&user.id).cloned().unwrap_or_default();
+            labels.push(label(&user.groups.concat(), user.name.clone(), devices));
+        }
         for (tag, devices) in tags {
             labels.push(label(&tag.to_string(), format!("{tag} machines"), devices));
         }
@@ -128,6 +138,30 @@ impl<'e> Names<'e> {
         endpoints.iter().filter_map(|endpoint| self.machines.get(endpoint)).sum()
     }
 
+    /// Returns the number of existing nodes at these positions in [`Endpoints::devices`].
+    pub fn count(&self, devices: &BitSet) -> usize {
+        devices.iter().filter(|device| self.real.has(*device)).count()
+    }
+
+    /// Adds the names for the nodes at these positions in [`Endpoints::devices`].
+    pub fn add_devices(&self, side: &mut Side, devices: &BitSet, budget: &Budget) -> Result<(), OverBudget> {
+        budget.spend(self.labels.len() + devices.len())?;
+        let mut named = BitSet::default();
+        for label in self.labels.iter().filter(|label| label.devices.iter().all(|device| devices.has(*device))) {
+            budget.spend(label.devices.len())?;
+            if !label.devices.iter().all(|device| named.has(*device)) {
+                label.devices.iter().for_each(|device| named.set(*device));
+                side.add(label.name.clone(), label.phrase.clone(), false);
+            }
+        }
+        side.machines += self.count(devices);
+        let unnamed = devices.iter().filter(|device| !named.has(*device));
+        for node in unnamed.filter_map(|device| self.state.node(self.endpoints.devices[device])) {
+            side.add(node.given_name.clone(), node.given_name.clone(), true);
+        }
+        Ok(())
+    }
+
     /// Returns the names that describe the given endpoints.
     pub fn of(&self, endpoints: &BitSet, budget: &Budget) -> Result<Side, OverBudget> {
         let merged: usize = endpoints
@@ -135,40 +169,13 @@ impl<'e> Names<'e> {
             .filter_map(|endpoint| self.endpoints.all.get(endpoint))
             .map(|endpoint| 10 + endpoint.devices.bytes() / 16)
             .sum();
-        budget.spend(merged + self.labels.len())?;
-        let devices = self.endpoints.devices_of(endpoints);
+        budget.spend(merged)?;
         let mut side = Side::default();
-        let add = |side: &mut Side, name: String, phrase: String, is_singular: bool| {
-            side.is_singular = is_singular && side.names.is_empty();
-            side.names.push(name);
-            side.phrases.push(phrase);
-        };
         if endpoints.has(self.endpoints.self_endpoint()) {
-            add(&mut side, "autogroup:self".into(), "their own machines".into(), false);
+            side.add("autogroup:self".into(), "their own machines".into(), false);
         }
-        let mut named = BitSet::default();
-        for label in self.labels.iter().filter(|label| label.devices.iter().all(|device| devices.has(*device))) {
-            if side.names.len() == MAX_NAMES {
-                break;
-            }
-            budget.spend(label.devices.len())?;
-            if !label.devices.iter().all(|device| named.has(*device)) {
-                label.devices.iter().for_each(|device| named.set(*device));
-                add(&mut side, label.name.clone(), label.phrase.clone(), false);
-            }
-        }
+        self.add_devices(&mut side, &self.endpoints.devices_of(endpoints), budget)?;
         let is_all = side.names.first().is_some_and(|name| name == "*");
-        for device in devices.iter().filter(|device| self.real.has(*device)) {
-            side.machines += 1;
-            if named.has(device) {
-                continue;
-            }
-            let node = self.state.node(self.endpoints.devices[device]);
-            match node.filter(|_| side.names.len() < MAX_NAMES) {
-                Some(node) => add(&mut side, node.given_name.clone(), node.given_name.clone(), true),
-                None => side.more += 1,
-            }
-        }
         let kinds = || endpoints.iter().filter_map(|endpoint| self.endpoints.all.get(endpoint)).map(|found| found.kind);
         let services = kinds().filter(|kind| matches!(kind, EndpointKind::Service(_))).count();
         let has_all_services = is_all && services == self.endpoints.services.len();
@@ -182,53 +189,56 @@ impl<'e> Names<'e> {
                 EndpointKind::Internet => "autogroup:internet".into(),
                 EndpointKind::Range(range) => self.hosts.get(&range).cloned().unwrap_or_else(|| range.to_string()),
             };
-            if side.names.len() < MAX_NAMES {
-                add(&mut side, name.clone(), name, true);
-            } else {
-                side.more += 1;
-            }
+            side.add(name.clone(), name, true);
         }
         Ok(side)
     }
 }
 
-/// Formats a change for the result.
-pub(super) fn change(kind: &Kind, from: &Side, to: &Side) -> AccessChange {
-    let access = match &kind.service {
+/// Formats a change in the traffic between two sides.
+pub(super) fn change(kind: &Kind, from: &Side, to: &Side, budget: &Budget) -> Result<AccessChange, OverBudget> {
+    let access = shortened(match &kind.service {
         Service::Packets(_) => kind.ports.clone(),
         Service::Ssh(user, conditions) => format!("ssh as {user}{conditions}"),
         Service::App(name) => name.to_string(),
-    };
-    let verb = match (kind.is_gain, from.is_singular && from.more == 0 && from.names.len() == 1) {
-        (true, true) => "gains",
-        (true, false) => "gain",
-        (false, true) => "loses",
-        (false, false) => "lose",
-    };
+    });
+    budget.keep(to.names.iter().map(|name| BYTES_PER_NAME + COPIES * (name.len() + access.len())).sum())?;
     let access_text = match &kind.service {
-        Service::Packets(_) => {
-            let targets = to.names.iter().map(|name| format!("{name}:{access}")).collect::<Vec<_>>();
-            listed(&targets, to.more)
-        }
-        _ => format!("{access} at {}", listed(&to.names, to.more)),
+        Service::Packets(_) => listed(&to.names.iter().map(|name| format!("{name}:{access}")).collect::<Vec<_>>()),
+        _ => format!("{access} at {}", listed(&to.names)),
     };
     let exception = if kind.excludes_same_user { ", except between machines of the same user" } else { "" };
-    AccessChange {
-        is_loss: !kind.is_gain,
-        // Truncate names, because one long name can appear in every change.
-        sources: from.names.iter().cloned().map(shortened).collect(),
-        destinations: to.names.iter().cloned().map(shortened).collect(),
-        text: shortened(format!("{} {verb} {access_text}{exception}", listed(&from.phrases, from.more))),
-        access: shortened(access),
-        source_machines: from.machines,
+    Ok(AccessChange {
+        text: sentence(kind.is_gain, from, &format!("{access_text}{exception}")),
+        destinations: to.names.clone(),
         destination_machines: to.machines,
-    }
+        ..change_of(kind.is_gain, from, &access, budget)?
+    })
 }
 
-fn listed(names: &[String], more: usize) -> String {
-    match (names, more) {
-        ([all @ .., last], 0) if !all.is_empty() => format!("{} and {last}", all.join(", ")),
-        (names, 0) => names.join(", "),
-        (names, more) => format!("{} and {more} more", names.join(", ")),
+/// Formats a change that has no destination, such as a permission or a setting.
+pub(super) fn change_of(is_gain: bool, from: &Side, access: &str, budget: &Budget) -> Result<AccessChange, OverBudget> {
+    let access = shortened(access.to_owned());
+    budget.keep(from.phrases.iter().chain([&access]).map(|text| BYTES_PER_NAME + COPIES * text.len()).sum())?;
+    Ok(AccessChange {
+        is_loss: !is_gain,
+        sources: from.names.clone(),
+        destinations: Vec::new(),
+        text: sentence(is_gain, from, &access),
+        access,
+        source_machines: from.machines,
+        destination_machines: 0,
+    })
+}
+
+fn sentence(is_gain: bool, from: &Side, object: &str) -> String {
+    let (verb, ending) = (if is_gain { "gain" } else { "lose" }, if from.is_singular { "s" } else { "" });
+    format!("{} {verb}{ending} {object}", listed(&from.phrases))
+}
+
+fn listed(names: &[String]) -> String {
+    match names {
+        [all @ .., last] if !all.is_empty() => format!("{} and {last}", all.join(", ")),
+        names => names.join(", "),
     }
 }

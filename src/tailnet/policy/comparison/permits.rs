@@ -3,7 +3,8 @@
 use super::super::bit_set::BitSet;
 use super::super::budget::{Budget, OverBudget};
 use super::super::classes::Classes;
-use super::super::document_rules::{Ports, SshRule, SshUser};
+use super::super::document_rules::{CheckPeriod, Ports, SshRule, SshUser};
+use super::super::parse::DEFAULT_CHECK_PERIOD;
 use super::super::program::{COMPANIONS, Destination, DestinationMatch, RuleEffect, SourceSpec};
 use super::super::ranges::{INTERNET, Range};
 use super::endpoints::{Endpoint, EndpointKind, Endpoints};
@@ -30,6 +31,7 @@ pub(super) enum Service {
     Packets(u8),
     /// An SSH login as this user, and its [conditions](SshRule::conditions).
     Ssh(Arc<str>, &'static str),
+    /// A capability and its values.
     App(Arc<str>),
 }
 
@@ -321,9 +323,13 @@ fn permits(
         }
         RuleEffect::Capabilities(map) => {
             budget.spend(2 * map.len())?;
-            let map: BTreeMap<String, serde::de::IgnoredAny> = serde_json::from_str(map).unwrap_or_default();
-            let given = map.into_keys().filter(|name| COMPANIONS.iter().all(|(_, companion)| companion != name));
-            given.map(|name| permit(Service::App(name.into()), Ports::ALL)).collect()
+            let map: BTreeMap<String, serde_json::Value> = serde_json::from_str(map).unwrap_or_default();
+            let given = map.into_iter().filter(|(name, _)| COMPANIONS.iter().all(|(_, companion)| companion != name));
+            let described = given.map(|(name, values)| match values.to_string().as_str() {
+                "[{}]" => name,
+                values => format!("{name} {values}"),
+            });
+            described.map(|text| permit(Service::App(text.into()), Ports::ALL)).collect()
         }
     })
 }
@@ -340,8 +346,16 @@ fn ssh(
         SshUser::LocalPart(domain) => format!("localpart:*@{domain}"),
     };
     let forwarding = rule.forwarding.map_or("", |on| if on { " with forwarding" } else { " without forwarding" });
+    let period = match rule.check {
+        None => String::new(),
+        Some(CheckPeriod::For(period)) if period == DEFAULT_CHECK_PERIOD => String::new(),
+        Some(CheckPeriod::Always) => " (checkPeriod always)".into(),
+        Some(CheckPeriod::For(period)) => format!(" (checkPeriod {})", quorumscale_util::duration::display(period)),
+    };
+    let variables =
+        if rule.accept_env.is_empty() { String::new() } else { format!(" (acceptEnv {})", rule.accept_env.join(", ")) };
     let login = |user| {
-        let name: String = name(user) + forwarding;
+        let name = format!("{}{period}{variables}{forwarding}", name(user));
         budget.spend(name.len())?;
         let service = services.number(Service::Ssh(name.into(), rule.conditions()));
         Ok(Permit { from, service, first: Ports::ALL.first, last: Ports::ALL.last })
@@ -491,7 +505,7 @@ fn format_ports(packets: &BTreeMap<Service, Vec<(u16, u16)>>) -> String {
 }
 
 fn listed(packets: &BTreeMap<Service, Vec<(u16, u16)>>) -> String {
-    const MAX_PORT_RANGES: usize = 6;
+    const MAX_PORT_RANGES: usize = 100;
     let of = |protocol| packets.get(&Service::Packets(protocol)).map_or(&[][..], Vec::as_slice);
     let (tcp, udp) = (of(6), of(17));
     let both = minus(tcp, &minus(tcp, udp));
@@ -518,7 +532,7 @@ fn listed(packets: &BTreeMap<Service, Vec<(u16, u16)>>) -> String {
     if more == 0 { texts.join(",") } else { format!("{} and {more} more", texts.join(",")) }
 }
 
-fn port_text(&(first, last): &(u16, u16)) -> String {
+pub(super) fn port_text(&(first, last): &(u16, u16)) -> String {
     match (first, last) {
         (0, u16::MAX) => "*".into(),
         (first, last) if first == last => first.to_string(),

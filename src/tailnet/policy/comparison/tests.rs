@@ -65,8 +65,9 @@ fn covers_future_nodes_subnets_and_internet() {
     assert_eq!(changes(&none, &grants(&[("tag:new", "lan", "443")])), ["tag:new machines gain lan:443"]);
     let exit = grants(&[("alice@", "autogroup:internet", "*")]);
     assert_eq!(changes(&exit, &none), ["alice's machines lose autogroup:internet:*"]);
-    assert_eq!(changes("", &grants(&[("*", "*", "*")])), [""; 0], "a policy without rules allows all traffic");
-    assert_eq!(changes(&none, ""), ["all machines gain *:*"]);
+    let open = policy("");
+    assert_eq!(changes(&open, &grants(&[("*", "*", "*")])), [""; 0], "a policy without rules allows all traffic");
+    assert_eq!(changes(&none, &open), ["all machines gain *:*"]);
 }
 
 #[test]

@@ -135,7 +135,7 @@ pub(super) fn evaluate(
 ) -> Result<AccessExplanation, ExplainError> {
     let mut notes = Vec::new();
     let queried = pairs(sources, destinations, protocol, port)?;
-    if queried.is_empty() && destinations.iter().all(|subject| subject.device.is_some()) {
+    if queried.is_empty() && !sources.is_empty() && destinations.iter().all(|subject| subject.device.is_some()) {
         notes.push("the query does not match two different nodes; a node can always reach itself".into());
     }
     let devices = explainer.devices_of(&[sources, destinations])?;
@@ -198,6 +198,26 @@ pub(super) fn evaluate(
     })
 }
 
+/// Returns the pairs whose packets arrive, without looking for the rules.
+pub(super) fn allowed_pairs<'s>(
+    explainer: &Explainer,
+    sources: &'s [Subject],
+    destinations: &'s [Subject],
+    protocol: u8,
+    port: u16,
+) -> Result<Vec<(&'s Subject, &'s Subject)>, ExplainError> {
+    let queried = pairs(sources, destinations, protocol, port)?;
+    let devices = explainer.devices_of(&[sources, destinations])?;
+    let passing = passing(explainer, &explainer.apply_full_policy(&devices)?, &queried.iter().collect::<Vec<_>>())?;
+    let (exceptions, mut allowed) = (Exceptions::new(explainer, &devices), Vec::new());
+    for (pair, passes) in queried.iter().zip(passing) {
+        if Outcome::of(pair, passes, &exceptions)?.is_allowed() {
+            allowed.push((pair.source, pair.destination));
+        }
+    }
+    Ok(allowed)
+}
+
 /// How far a rule is from allowing a connection.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 struct Distance {
@@ -206,7 +226,7 @@ struct Distance {
     breadth: u8,
 }
 
-fn read_protocol(text: &str) -> Result<u8, ExplainError> {
+pub(super) fn read_protocol(text: &str) -> Result<u8, ExplainError> {
     match text.to_ascii_lowercase().as_str() {
         "" | "tcp" => Ok(6),
         "udp" => Ok(17),
@@ -220,7 +240,7 @@ fn read_protocol(text: &str) -> Result<u8, ExplainError> {
     }
 }
 
-fn read_destination(text: &str, protocol: u8) -> Result<(Cow<'_, str>, u16), ExplainError> {
+pub(super) fn read_destination(text: &str, protocol: u8) -> Result<(Cow<'_, str>, u16), ExplainError> {
     let invalid = |reason: &str| {
         ExplainError::Question(format!(
             "invalid destination {text:?}: {reason}; expected DST:PORT, such as \"server:443\""

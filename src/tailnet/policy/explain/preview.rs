@@ -7,16 +7,17 @@ use super::super::alias::Alias;
 use super::super::bit_set::BitSet;
 use super::super::budget::{Budget, OverBudget};
 use super::super::document_rules::Rule;
-use super::super::membership::{self, Membership};
+use super::super::membership::Membership;
+use super::super::parse;
 use super::super::ranges::INTERNET;
-use super::super::tailnet::PolicyUser;
-use super::super::{Policy, parse};
-use super::ExplainError;
+use super::access::read_destination;
 use super::rule_location::RuleLocations;
-use super::subject::{find_user, unknown_user};
+use super::subject::{Subject, find_user, unknown_user};
+use super::{ExplainError, Explainer};
 use quorumscale_state::{Owner, ServiceName, State, policy_names};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 
 /// The end of a connection to list the rules for.
@@ -27,6 +28,8 @@ pub enum PreviewSubject {
     Destination(SocketAddr),
     /// A service, which doesn't have to exist, and a port, as the destination.
     Service(ServiceName, u16),
+    /// Any source that a query accepts, or any destination with its port.
+    Named(String),
 }
 
 impl PreviewSubject {
@@ -61,54 +64,120 @@ pub fn preview(
     budget: &Budget,
 ) -> Result<Vec<PreviewMatch>, ExplainError> {
     let state = &*policy_names::for_text(state, text);
-    let policy = Policy::parse_submitted(text, state)?;
-    let service = match subject {
-        PreviewSubject::User(_) => None,
-        PreviewSubject::Destination(to) => state.service_by_ip(to.ip()).map(|service| &service.name),
-        PreviewSubject::Service(name, _) => Some(name),
-    };
-    let record = service.and_then(|name| state.service(name));
-    let service_tags = record.map(|service| Owner::Tags(service.spec.tags.iter().cloned().collect()));
-    let (owner, ips): (_, Vec<_>) = match subject {
-        PreviewSubject::User(name) => {
-            let user = find_user(state, name)?.ok_or_else(|| unknown_user(name))?.id;
-            (Some(Owner::User(user)), state.nodes_of_user(user).flat_map(|node| node.addresses()).collect())
-        }
-        PreviewSubject::Destination(to) => {
-            (state.node_by_ip(to.ip()).map(|node| node.owner.clone()).or(service_tags), vec![to.ip()])
-        }
-        PreviewSubject::Service(..) => {
-            (service_tags, record.into_iter().flat_map(|service| service.addresses()).collect())
-        }
-    };
+    let mut explainer = Explainer::new(text, state, budget)?;
+    let Target { ends, service, port } = Target::of(&mut explainer, subject)?;
+    let policy = &explainer.policy;
     let Some(rules) = &policy.rules else {
         let (users, ports) = (vec!["*".into()], vec!["*:*".into()]);
         return Ok(vec![PreviewMatch { users, ports, line_number: 0, postures: Vec::new() }]);
     };
-    let users = membership::index(&state.users().map(|user| PolicyUser::of(state, user)).collect::<Vec<_>>());
     let named = rules.iter().flat_map(aliases).filter(|alias| alias.net().is_none()).cloned();
-    let membership = Membership::new(named, &policy.names, &users);
-    let selectors = owner.as_ref().map(|owner| membership.of_owner(owner)).unwrap_or_default();
-    let is_personal = matches!(owner, Some(Owner::User(_)));
-    let service =
-        service.map(|name| record.map_or_else(|| vec![name.clone()], |it| policy_names::of_service(state, it)));
-    let endpoint = Endpoint { membership, selectors, is_personal, service, ips, budget };
-
-    let text = &quorumscale_util::hujson::normalize(text);
-    let locations = RuleLocations::of(text);
+    let membership = &Membership::new(named, &policy.names, &explainer.users);
+    let service = service
+        .map(|name| state.service(&name).map_or_else(|| vec![name.clone()], |it| policy_names::of_service(state, it)));
+    let mut endpoints = Vec::new();
+    for (owner, ips) in ends {
+        let selectors = owner.as_ref().map(|owner| membership.of_owner(owner)).unwrap_or_default();
+        budget.keep(200 + selectors.bytes())?;
+        let is_personal = matches!(owner, Some(Owner::User(_)));
+        endpoints.push(Endpoint { membership, selectors, is_personal, service: service.clone(), ips, budget });
+    }
+    let locations = RuleLocations::of(&explainer.text);
     let mut matches = Vec::new();
     for rule in rules.iter().filter(|rule| !rule.access.is_empty() && !rule.is_recorder_access()) {
-        let applies = match subject {
-            PreviewSubject::User(_) => endpoint.is_source(rule)?,
-            PreviewSubject::Destination(to) => endpoint.is_destination(rule, to.port())?,
-            PreviewSubject::Service(_, port) => endpoint.is_destination(rule, *port)?,
-        };
-        if applies {
-            matches.push(describe(&locations, rule, budget)?);
+        for endpoint in &endpoints {
+            if port.map_or_else(|| endpoint.is_source(rule), |port| endpoint.is_destination(rule, port))? {
+                matches.push(describe(&locations, rule, budget)?);
+                break;
+            }
         }
     }
     matches.sort_by_key(|found| found.line_number);
     Ok(matches)
+}
+
+/// Returns the names of the enabled users in each group, role and domain among the sources of these rules.
+pub fn group_members(
+    text: &str,
+    state: &State,
+    matches: &[PreviewMatch],
+    budget: &Budget,
+) -> Result<BTreeMap<String, Vec<String>>, ExplainError> {
+    let state = &*policy_names::for_text(state, text);
+    let Explainer { policy, users, .. } = Explainer::new(text, state, budget)?;
+    let sources = matches.iter().flat_map(|found| &found.users);
+    let groups: BTreeMap<String, Alias> = sources
+        .filter_map(|name| Some((name.clone(), policy.names.alias(name).ok()?)))
+        .filter(|(_, alias)| alias.is_user_owned() && !alias.is_source_only() && !matches!(alias, Alias::User(_)))
+        .collect();
+    let aliases: Vec<Alias> = groups.values().cloned().collect();
+    let mut members = vec![Vec::new(); aliases.len()];
+    Membership::new(aliases.iter().cloned(), &policy.names, &users).for_each_member(
+        &aliases,
+        budget,
+        |id, group| {
+            let Some(user) = state.user(id).filter(|user| !user.is_disabled()) else { return Ok(()) };
+            members[group].push(user.name.clone());
+            budget.keep(2 * (size_of::<String>() + user.name.len()))
+        },
+    )?;
+    Ok(groups.into_keys().zip(members).collect())
+}
+
+/// A resolved subject.
+struct Target {
+    /// The owner and the addresses of each part.
+    ends: Vec<(Option<Owner>, Vec<IpAddr>)>,
+    service: Option<ServiceName>,
+    /// `None` for a source.
+    port: Option<u16>,
+}
+
+impl Target {
+    fn of(explainer: &mut Explainer, subject: &PreviewSubject) -> Result<Self, ExplainError> {
+        let state = explainer.state;
+        Ok(match subject {
+            PreviewSubject::User(name) => {
+                let user = find_user(state, name)?.ok_or_else(|| unknown_user(name))?.id;
+                let ips = state.nodes_of_user(user).flat_map(|node| node.addresses()).collect();
+                Self { ends: vec![(Some(Owner::User(user)), ips)], service: None, port: None }
+            }
+            PreviewSubject::Destination(to) => match state.service_by_ip(to.ip()) {
+                Some(service) => Self::of_service(state, &service.name, Some(to.ip()), to.port()),
+                None => {
+                    let owner = state.node_by_ip(to.ip()).map(|node| node.owner.clone());
+                    Self { ends: vec![(owner, vec![to.ip()])], service: None, port: Some(to.port()) }
+                }
+            },
+            PreviewSubject::Service(name, port) => Self::of_service(state, name, None, *port),
+            PreviewSubject::Named(text) => return Self::named(explainer, text),
+        })
+    }
+
+    fn named(explainer: &mut Explainer, text: &str) -> Result<Self, ExplainError> {
+        if text.parse::<IpAddr>().is_ok() {
+            return Err(ExplainError::Question(format!("{text:?} has no port")));
+        }
+        if find_user(explainer.state, text)?.is_some() {
+            return Self::of(explainer, &PreviewSubject::User(text.into()));
+        }
+        let (subjects, port) = match read_destination(text, 6) {
+            Ok((name, port)) => (explainer.destinations(&name, &mut Vec::new())?, Some(port)),
+            Err(_) => (explainer.subjects(text, &mut Vec::new())?, None),
+        };
+        if let Some((service, port)) = explainer.service.as_ref().zip(port) {
+            return Ok(Self::of_service(explainer.state, &service.name, None, port));
+        }
+        let end = |Subject { ips, device, routed }: Subject| (device.filter(|_| !routed).map(|it| it.owner), ips);
+        Ok(Self { ends: subjects.into_iter().map(end).collect(), service: None, port })
+    }
+
+    fn of_service(state: &State, name: &ServiceName, ip: Option<IpAddr>, port: u16) -> Self {
+        let record = state.service(name);
+        let tags = record.map(|service| Owner::Tags(service.spec.tags.iter().cloned().collect()));
+        let ips = ip.map_or_else(|| record.into_iter().flat_map(|it| it.addresses()).collect(), |ip| vec![ip]);
+        Self { ends: vec![(tags, ips)], service: Some(name.clone()), port: Some(port) }
+    }
 }
 
 fn aliases(rule: &Rule) -> impl Iterator<Item = &Alias> {
@@ -118,7 +187,7 @@ fn aliases(rule: &Rule) -> impl Iterator<Item = &Alias> {
 
 /// The owner and the addresses of a preview's subject.
 struct Endpoint<'e> {
-    membership: Membership<'e>,
+    membership: &'e Membership<'e>,
     /// The selectors that match the owner.
     selectors: BitSet,
     /// Whether the owner is a user.

@@ -74,6 +74,13 @@ impl Explainer<'_> {
         Ok(subjects)
     }
 
+    /// Like [`Explainer::subjects`], but also accepts a service, and selects it.
+    pub fn destinations(&mut self, text: &str, notes: &mut Vec<String>) -> Result<Vec<Subject>, ExplainError> {
+        let Some(service) = self.service_subject(text)? else { return self.subjects(text, notes) };
+        notes.extend(self.service.as_ref().and_then(|service| self.service_note(&service.name)));
+        Ok(vec![service])
+    }
+
     fn resolve(&self, text: &str, notes: &mut Vec<String>) -> Result<Vec<Subject>, ExplainError> {
         if let Some(reason) = find_node(self.state, text).and_then(|node| self.no_access(node)) {
             return Err(ExplainError::Question(reason));
@@ -134,7 +141,7 @@ impl Explainer<'_> {
         Some(format!("{} has no access, regardless of the policy: {reason}", node.given_name))
     }
 
-    fn has_access(&self, device: &Device) -> bool {
+    pub fn has_access(&self, device: &Device) -> bool {
         self.state.node(device.id).is_some_and(|node| self.state.node_access(node, self.state.clock()).is_granted())
             && !self.state.is_locked_out(device.id)
     }
@@ -162,7 +169,14 @@ impl Explainer<'_> {
         let new = placeholders.devices.iter().skip(self.tailnet.devices.len()).enumerate();
         // Assign distinct IDs. Real node IDs count up from 1, so these cannot collide with them.
         let new = new.map(|(n, device)| Device { id: NodeId(u64::MAX - n as u64), ..device.clone() });
-        new.filter(|device| is_match(device)).map(|device| Subject::own(&device)).collect()
+        // A disabled user cannot add a node.
+        let disabled = |device: &Device| self.state.user(device.user()?).filter(|user| user.is_disabled());
+        let (barred, possible): (Vec<Device>, Vec<Device>) =
+            new.filter(|device| is_match(device)).partition(|device| disabled(device).is_some());
+        notes.extend(barred.iter().filter_map(disabled).take(MAX_NEAR_MISSES).map(|user| {
+            format!("{} has no access, regardless of the policy: the user is disabled; see \"users list\"", user.name)
+        }));
+        possible.iter().map(Subject::own).collect()
     }
 
     /// Resolves an address to the nodes that filter its traffic: its own node if there is one, then the routers with

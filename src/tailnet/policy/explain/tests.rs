@@ -1,4 +1,5 @@
 mod obstacles;
+mod sources;
 mod wireguard;
 
 use super::super::CompiledPolicies;

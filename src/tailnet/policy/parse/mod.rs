@@ -24,6 +24,7 @@ mod ssh;
 
 pub(super) use ports::{PortError, has_ports, protocol};
 pub(super) use rules::{RuleError, host_and_ports};
+pub(super) use ssh::DEFAULT_CHECK_PERIOD;
 
 use super::MAX_TEXT;
 use super::alias::Names;

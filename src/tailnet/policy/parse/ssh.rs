@@ -14,7 +14,7 @@ use quorumscale_state::Tag;
 use std::time::Duration;
 
 const MAX_CHECK_PERIOD: i128 = 168 * HOUR;
-const DEFAULT_CHECK_PERIOD: Duration = Duration::from_secs(12 * 3600);
+pub(crate) const DEFAULT_CHECK_PERIOD: Duration = Duration::from_secs(12 * 3600);
 /// In nanoseconds.
 const SECOND: i128 = 1_000_000_000;
 const HOUR: i128 = 3600 * SECOND;

@@ -28,7 +28,7 @@ const V1: &Rules = &[
         verifyCluster listConsoleSessions getFunnel listFunnelNodes listApiKeys getIdTokenIssuer \
         getLockStatus listReservations listNodeAttributes getNodePeers listRelayedNodes \
         listUnapprovedNodes listWireguardWarnings getWireguardConfig testPolicy comparePolicy explainAccess explainSsh \
-        explainRoute explainService explainTag previewRules listPolicies getPolicyVersion diffPolicies getPolicy \
+        explainRoute explainService explainTag explainSources previewRules listPolicies getPolicyVersion diffPolicies getPolicy \
         checkPolicy listNamesakes getSessionRecording listServices getService getDns listSettings listUserRoles searchUsers"),
     (NetworkAdmin, "", "changeGroup deleteGroup rebindName \
         approveRoutes rejectRoutes setApprovedRoutes setNodeAddresses reserveAddresses \

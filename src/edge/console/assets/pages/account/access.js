@@ -8,7 +8,7 @@ import { copyValue } from "../../ui/copy.js";
 import { h, show } from "../../ui/dom.js";
 import { form } from "../../ui/form.js";
 import { relativeTime } from "../../ui/format.js";
-import { help, section } from "../../ui/layout.js";
+import { callout, help, section } from "../../ui/layout.js";
 import { cell, pagedTable } from "../../ui/table.js";
 import { portLabel } from "../machines/explain.js";
 import { getOptional } from "./optional.js";
@@ -104,7 +104,7 @@ export function requestsToDecide(app, onCount) {
   return live(
     app,
     () => get("/access"),
-    (/** @type {AccessRequests} */ { requests, unapprovedUsers }) => {
+    (/** @type {AccessRequests} */ { requests, unapprovedUsers, undefinedGroups }) => {
       onCount(unapprovedUsers.length + requests.filter(({ status }) => status === "pending").length);
       const rows = [
         ...unapprovedUsers.map(({ id, name, email }) => [
@@ -124,15 +124,18 @@ export function requestsToDecide(app, onCount) {
           ),
         ]),
       ];
-      return (
+      return [
+        undefinedGroups.map((group) =>
+          callout("warn", "", `${group} cannot be requested until you define it in the policy.`),
+        ),
         rows.length > 0 && [
           section(
             { title: "People", description: "Admins cannot approve their own requests.", manual: MANUAL },
             pagedTable(["Request", "Status", "Actions"], rows, "", 10),
           ),
           section({ title: "Machines" }),
-        ]
-      );
+        ],
+      ];
     },
   );
 }

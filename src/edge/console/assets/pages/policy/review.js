@@ -42,7 +42,7 @@ export async function review({ title, action, before, after, hasConflict }, conf
     request("POST", "/policy/test", { policy: after }).catch(skipIfLimited),
     request("POST", "/policy/compare", { policy: after }).catch(skipIfLimited),
   ]);
-  const effects = JSON.stringify(comparison);
+  const effects = JSON.stringify({ ...comparison, warnings: comparison?.warnings?.map(({ message }) => message) });
   if (comparison?.complete && !comparison.more && confirmed.has(effects)) return true;
   const isConfirmed = await dialog(
     title,
@@ -52,6 +52,7 @@ export async function review({ title, action, before, after, hasConflict }, conf
       confirmed.size > 0 &&
         callout("warn", "", "Someone else changed the policy. Review your change to their version."),
       hasConflict && callout("warn", "", "This replaces a version that someone else saved while you were editing."),
+      warningList(comparison?.warnings ?? []),
       comparison
         ? accessChanges(comparison)
         : callout(
@@ -142,10 +143,16 @@ function heading(title, summary) {
   return h("div", { class: "policy-heading" }, h("h3", {}, title), summary);
 }
 
+/** @param {import("./types").PolicyComparison["warnings"]} warnings */
+function warningList(warnings) {
+  const items = warnings.map(({ message, line }) => h("li", {}, line ? `Line ${line}: ${message}` : message));
+  return items.length > 0 && callout("warn", count(items.length, "warning"), h("ul", {}, items));
+}
+
 /** @param {import("./types").PolicyComparison} comparison */
 function accessChanges({ changes, more, losingMachines, gainingMachines, complete }) {
   const title = "Who gains or loses access";
-  if (!changes.length) {
+  if (!changes.length && !more) {
     return [
       heading(title, null),
       h("p", { class: "soft" }, complete ? "No changes in access." : "The policies are too large to compare."),
@@ -155,7 +162,9 @@ function accessChanges({ changes, more, losingMachines, gainingMachines, complet
     heading(title, [
       losingMachines > 0 && badge(`${count(losingMachines, "machine loses", "machines lose")} access`, "bad"),
       gainingMachines > 0 && badge(`${count(gainingMachines, "machine gains", "machines gain")} access`, "good"),
-      losingMachines + gainingMachines === 0 && badge("No existing machines are affected"),
+      losingMachines + gainingMachines === 0 &&
+        changes.every(({ destinations }) => destinations.length) &&
+        badge("No existing machines are affected"),
     ]),
     h(
       "ul",

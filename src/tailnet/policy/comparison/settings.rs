@@ -1,0 +1,245 @@
+//! Compares what nodes receive apart from the allowed traffic: attributes, DNS, relays and routes.
+
+use super::super::alias::{Alias, Names};
+use super::super::attr_config::AttrConfig;
+use super::super::bit_set::BitSet;
+use super::super::budget::{Budget, OverBudget};
+use super::super::dns_profiles::DnsProfile;
+use super::super::network_options::{NetworkOptions, RelayChanges};
+use super::super::program::{RuleEffect, SourceMatch};
+use super::super::sharing::ExternalTailnet;
+use super::super::{PeerVisibility, Policy, PolicyView};
+use super::endpoints::Endpoints;
+use super::permits::port_text;
+use ipnet::IpNet;
+use quorumscale_dns::overrides::Overrides;
+use quorumscale_state::{NodeId, State};
+use serde_json::json;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Phrases that complete "gains" and "loses".
+type Settings = BTreeSet<String>;
+
+/// Finds the nodes that gain or lose each setting.
+pub(super) struct Changes<'c> {
+    views: &'c [PolicyView; 2],
+    state: &'c State,
+    endpoints: &'c Endpoints,
+    budget: &'c Budget,
+    /// Positions in [`Endpoints::devices`], by whether the setting is gained and by the setting.
+    pub found: BTreeMap<(bool, String), BitSet>,
+}
+
+impl<'c> Changes<'c> {
+    pub fn new(views: &'c [PolicyView; 2], state: &'c State, endpoints: &'c Endpoints, budget: &'c Budget) -> Self {
+        Self { views, state, endpoints, budget, found: BTreeMap::new() }
+    }
+
+    /// Finds the changes. Keeps those found so far if the budget runs out. Most changes to the allowed traffic also
+    /// change peers and routes, so these are reported only with `via`, or if nothing else explains them.
+    pub fn collect(&mut self, has_other_changes: bool) -> Result<(), OverBudget> {
+        let (views, state, endpoints, budget) = (self.views, self.state, self.endpoints, self.budget);
+        self.add(&(0..endpoints.devices.len()).collect(), |view| Ok(of_all_nodes(&view.policy)))?;
+        let (viewers, has_via) = (self.viewers()?, views.iter().any(PolicyView::has_via));
+        for (node, devices) in &viewers {
+            self.add(devices, |view| of_node(view, *node, budget))?;
+            if has_via {
+                self.add(devices, |view| routes(view, state, *node, false, budget))?;
+            }
+        }
+        let has_posture = |from: &SourceMatch| matches!(from, SourceMatch::Own(_, postures) if !postures.is_empty());
+        if views.iter().flat_map(|view| &view.classes.program.rules).any(|rule| has_posture(&rule.from)) {
+            for (position, node) in endpoints.devices.iter().enumerate().filter(|(_, id)| state.node(**id).is_some()) {
+                self.add(&BitSet::from_iter([position]), |view| own_access(view, *node, budget))?;
+            }
+        }
+        if has_other_changes || !self.found.is_empty() {
+            return Ok(());
+        }
+        for (node, devices) in &viewers {
+            self.add(devices, |view| routes(view, state, *node, true, budget))?;
+            let bytes: usize = views.iter().map(|view| view.classes.ssh_bytes(*node)).sum();
+            budget.fits(2 * bytes)?;
+            budget.keep(bytes)?;
+            if views[0].ssh_of(*node, Default::default()) != views[1].ssh_of(*node, Default::default()) {
+                self.record(true, "SSH rules that differ in their order, grouping or recorders", devices)?;
+            }
+            if has_via && views[0].classes.routers.contains(node) {
+                budget.keep(views.iter().map(|view| view.classes.filter_bytes(*node)).sum())?;
+                if views[0].filter_of(*node) != views[1].filter_of(*node) {
+                    self.record(true, "different rules for forwarded traffic", devices)?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns groups of nodes with the same settings, and an example of each. A router is never its own peer, so it
+    /// cannot represent other nodes.
+    fn viewers(&self) -> Result<Vec<(NodeId, BitSet)>, OverBudget> {
+        let (mut viewers, nodes) = (Vec::new(), &self.endpoints.devices);
+        for endpoint in &self.endpoints.all {
+            let is_router = |position: &usize| self.views[0].classes.routers.contains(&nodes[*position]);
+            let (routers, others): (Vec<usize>, Vec<usize>) = endpoint.devices.iter().partition(is_router);
+            for group in routers.chunks(1).chain([others.as_slice()]).filter(|group| !group.is_empty()) {
+                self.budget.keep(endpoint.devices.bytes())?;
+                viewers.push((nodes[group[0]], group.iter().copied().collect()));
+            }
+        }
+        Ok(viewers)
+    }
+
+    fn add(
+        &mut self,
+        devices: &BitSet,
+        settings: impl Fn(&PolicyView) -> Result<Settings, OverBudget>,
+    ) -> Result<(), OverBudget> {
+        let (old, new) = (settings(&self.views[0])?, settings(&self.views[1])?);
+        self.budget.spend(old.iter().chain(&new).map(|setting| 20 + setting.len()).sum())?;
+        old.difference(&new).try_for_each(|setting| self.record(false, setting, devices))?;
+        new.difference(&old).try_for_each(|setting| self.record(true, setting, devices))
+    }
+
+    fn record(&mut self, is_gain: bool, setting: &str, devices: &BitSet) -> Result<(), OverBudget> {
+        let key = (is_gain, setting.to_owned());
+        if !self.found.contains_key(&key) {
+            self.budget.keep(100 + setting.len() + self.endpoints.devices.len() / 8)?;
+        }
+        self.found.entry(key).or_default().add(devices);
+        self.budget.spend(devices.bytes() / 8)
+    }
+}
+
+/// Returns the settings that apply to every node. The patterns are exhaustive, so that a new section of the policy
+/// doesn't compile until it is compared.
+fn of_all_nodes(policy: &Policy) -> Settings {
+    let Policy {
+        names,
+        options,
+        // Compared in `permits`.
+        rules: _,
+        ssh: _,
+        // Compared in `permissions`.
+        tag_owners: _,
+        approvers: _,
+        // Compared in `of_node`.
+        attrs: _,
+        randomize_client_port: _,
+        disable_ipv4: _,
+        // These don't affect nodes, or are derived from other fields.
+        tests: _,
+        ssh_tests: _,
+        tests_public_address: _,
+        shows_groups: _,
+        warnings: _,
+        has_postures: _,
+        tested_attributes: _,
+        size: _,
+        closed: _,
+    } = policy;
+    // The other definitions take effect through the rules that name them.
+    let Names { attr_config, external, groups: _, tags: _, hosts: _, ipsets: _, postures: _, default_postures: _ } =
+        &**names;
+    let NetworkOptions { relays, dns_records, one_cgnat_route, dns: _ } = &**options;
+    let RelayChanges { added, removed, omits_defaults } = relays;
+    let mut all = Settings::new();
+    all.extend(added.iter().map(|region| format!("the relay region {}", json!(region))));
+    all.extend(removed.iter().map(|id| format!("the setting that removes relay region {id}")));
+    all.extend(omits_defaults.then(|| "the setting that removes the default relay regions".to_owned()));
+    all.extend(dns_records.iter().map(|(name, address)| format!("the DNS record {name} for {address}")));
+    all.extend(one_cgnat_route.map(|is_on| format!("the setting OneCGNATRoute={is_on} on macOS")));
+    for (name, AttrConfig { value_type, allow_set_by_node }) in attr_config {
+        all.extend(value_type.map(|kind| format!("the type {kind} for the attribute {name}")));
+        all.extend(allow_set_by_node.then(|| format!("the right to set their own attribute {name}")));
+    }
+    for ExternalTailnet { id, allows_incoming, exposed: _ } in external.values() {
+        all.extend(id.filter(|_| *allows_incoming).map(|id| format!("the setting that admits tailnet {id}")));
+    }
+    all
+}
+
+fn of_node(view: &PolicyView, node: NodeId, budget: &Budget) -> Result<Settings, OverBudget> {
+    let (policy, mut all) = (&view.policy, Settings::new());
+    let Some(traits) = view.classes.traits_of(node) else { return Ok(all) };
+    let targets: usize = policy.attrs.iter().map(|entry| 1 + entry.targets.len()).sum();
+    budget.spend(10 * (targets + policy.options.dns.targets.len()))?;
+    let is_target = |alias: &Alias| view.is_target(alias, &traits.bits);
+    for (name, values) in policy.attributes(is_target) {
+        let values = if values.is_empty() { String::new() } else { format!(" with {}", json!(values)) };
+        all.insert(format!("the attribute {name}{values}"));
+    }
+    let pools: Vec<String> = policy.ip_pools(is_target).iter().map(ToString::to_string).collect();
+    all.extend((!pools.is_empty()).then(|| format!("the address pool {}", pools.join(", "))));
+    all.extend(view.dns_profile(node).map(describe_profile));
+    Ok(all)
+}
+
+fn describe_profile(DnsProfile { name, overrides }: &DnsProfile) -> String {
+    let Overrides { nameservers, override_local_dns, split, search_domains, use_with_exit_node } = overrides;
+    let fields = [
+        ("nameservers", json!(nameservers)),
+        ("overrideLocalDNS", json!(override_local_dns)),
+        ("split", json!(split)),
+        ("searchDomains", json!(search_domains)),
+        ("useWithExitNode", json!(use_with_exit_node.then_some(true))),
+    ];
+    let set = fields.iter().filter(|(_, value)| !value.is_null());
+    let set: Vec<String> = set.map(|(field, value)| format!("{field}: {value}")).collect();
+    format!("the DNS profile {name:?} ({})", set.join(", "))
+}
+
+/// Returns the routes that a node may use. With `is_exact`, returns the routers and routes in its current map instead,
+/// which also depend on the routers' health.
+fn routes(
+    view: &PolicyView,
+    state: &State,
+    viewer: NodeId,
+    is_exact: bool,
+    budget: &Budget,
+) -> Result<Settings, OverBudget> {
+    budget.spend(20 * view.classes.routers.len())?;
+    let mut all = Settings::new();
+    let peers = view.classes.routers.iter().filter(|id| **id != viewer && view.reach_each_other(viewer, **id));
+    for router in peers.filter_map(|id| state.node(*id)) {
+        let (name, served) = (&router.given_name, state.effective_routes(router));
+        let rules = view.classes.traits_of(router.id).map_or(0, |traits| traits.rules.len());
+        budget.spend(served.len() * (50 + 4 * rules))?;
+        budget.keep(100 + 40 * served.len())?;
+        let (exits, subnets): (Vec<IpNet>, Vec<IpNet>) = if is_exact {
+            let PeerVisibility { exits, routes, .. } = view.visibility(state, viewer, router);
+            all.insert(format!("the peer {name}"));
+            (exits, routes)
+        } else {
+            view.visible_routes(viewer, router.id, &served, &|_, _| true)
+        };
+        all.extend((!exits.is_empty()).then(|| format!("the exit node {name}")));
+        all.extend(subnets.iter().map(|route| format!("the route to {route} through {name}")));
+    }
+    Ok(all)
+}
+
+/// Returns a node's access to the same user's nodes. Permits don't cover the postures of these rules, because nodes of
+/// one class can differ in whether they meet them.
+fn own_access(view: &PolicyView, node: NodeId, budget: &Budget) -> Result<Settings, OverBudget> {
+    let mut all = Settings::new();
+    let Some((classified, traits)) = view.classes.classified(node).zip(view.classes.traits_of(node)) else {
+        return Ok(all);
+    };
+    for rule in traits.self_rules.iter().map(|index| &view.classes.program.rules[*index]) {
+        let SourceMatch::Own(_, postures) = &rule.from else { continue };
+        budget.spend(50 + 10 * super::super::posture::weight(postures))?;
+        if !postures.is_empty() && !classified.device.has_posture(postures) {
+            continue;
+        }
+        let ports = rule.targets.iter().flat_map(|target| target.ports.iter());
+        let ports = ports.map(|ports| port_text(&(ports.first, ports.last)));
+        match &rule.effect {
+            RuleEffect::Packets(protocol) => {
+                let protocol = protocol.map(|number| format!(" (IP protocol {number})")).unwrap_or_default();
+                all.extend(ports.map(|ports| format!("autogroup:self:{ports}{protocol}")));
+            }
+            RuleEffect::Capabilities(map) => _ = all.insert(format!("{map} at autogroup:self")),
+        }
+    }
+    Ok(all)
+}
