@@ -407,6 +407,20 @@ impl Cluster {
         self.scope.is_none().then(|| self.replica.backup_source.stream(view))?
     }
 
+    /// Saves a backup of at least this replica's state to the scheduled backups' destination. Returns `None` if it is
+    /// still running after a while.
+    pub fn back_up_now(&self) -> BoxFuture<'_, Result<Option<LastBackup>, MembershipError>> {
+        let replica = &self.replica;
+        let scheduler = backup::BackupScheduler::new(
+            &replica.node,
+            &replica.quorum,
+            &replica.clocks,
+            &replica.prober,
+            &replica.backups,
+        );
+        Box::pin(async move { scheduler.save_now(self.root_view().index()).await })
+    }
+
     /// Replaces the schedule of this replica's backups. `None` turns them off.
     pub fn set_backup_schedule(&self, schedule: Option<backup::BackupSchedule>) {
         self.replica.backups.set_schedule(schedule);

@@ -32,6 +32,21 @@ async fn busy_server_gets_each_invitation_once_across_a_failover() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn test_email_reports_the_mail_servers_response() {
+    let (cluster, server) = (Cluster::start(1).await, MailServer::start().await);
+    let fails = |address: &str, expected: &str| {
+        let error = cluster.fails(1, &["users", "test-email", address]);
+        assert!(error.contains(expected), "{error}");
+    };
+    fails("alice@example.com", "set smtp.host");
+    cluster.cli(1, &server.setup);
+    fails("alice", "is not an email address");
+    fails("nobody@example.com", "No such user");
+    cluster.cli(1, "users test-email alice@example.com");
+    assert_eq!([server.count("RCPT TO:<alice@example.com>"), server.count("test email")], [1, 1]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs the previous release: make check-all"]
 async fn rolling_upgrade_keeps_mail_and_settings() {
     let release = Some(crate::support::previous_release());

@@ -291,6 +291,21 @@ async fn bad_cluster_commands_change_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn backup_on_request_has_the_latest_change() {
+    let cluster_config = "  backup: { directory: backups, key_path: secret, interval: 24h }\n".to_owned();
+    let cluster = Cluster::start_with(3, Settings { cluster_config, ..Settings::default() }).await;
+    let key = text(cluster.replica_dir(1).join("secret"));
+    for (id, name) in [(1, "alice"), (2, "bob")] {
+        cluster.create_user(3, name);
+        let saved = cluster.json(id, &["backup", "now"]);
+        let path = saved["backup"]["path"].as_str().expect("a path");
+        let contents = cluster.json(id, &["backup", "inspect", path, "--key-file", &key]);
+        let users = contents["kinds"].as_array().expect("kinds").iter().find(|kind| kind["name"] == "users");
+        assert_eq!(users.expect("users")["records"], id, "{contents}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn restores_from_scheduled_backup() {
     // The backups are next to each replica's data directory, so they survive its deletion.
     let cluster_config = "  backup: { directory: backups, key_path: secret, interval: 1m }\n".to_owned();

@@ -40,6 +40,8 @@ enum Command {
         #[arg(long)]
         stale: bool,
     },
+    /// Save a backup to the destination of the scheduled backups now
+    Now,
     /// Verify a backup and summarize its contents
     ///
     /// FILE may also be a backup directory or an s3:// URL. The command then shows what "setup --restore" would restore.
@@ -89,6 +91,7 @@ impl File {
 pub(in crate::cli) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), Error> {
     match group.command {
         Command::Save { file, stale } => save(context, &file, stale).await,
+        Command::Now => now(context).await,
         Command::Inspect { file, source } => {
             let contents = match (file.elsewhere(context, &source)?, file.encryption.key(context)?) {
                 (Some(source), key) => source.read(context, &key).await?.contents().clone(),
@@ -99,6 +102,20 @@ pub(in crate::cli) async fn run(context: &mut Context<'_>, group: Group) -> Resu
         }
         Command::Restore { file, source } => restore(context, &file, &source).await,
     }
+}
+
+async fn now(context: &mut Context<'_>) -> Result<(), Error> {
+    #[derive(serde::Deserialize, serde::Serialize)]
+    struct Requested {
+        backup: Option<quorumscale_cluster::LastBackup>,
+    }
+    let client = context.client()?.with_min_timeout(CHUNK_TIMEOUT);
+    let requested: Requested = client.call("saving the backup", V1::backUpNow).await?;
+    let line = match &requested.backup {
+        Some(saved) => format!("Replica {} saved and verified {}, {}", saved.replica, saved.path, size(saved.size)),
+        None => "The backup is still being saved: \"cluster status\" will show the result".into(),
+    };
+    context.show(line, &requested)
 }
 
 async fn save(context: &mut Context<'_>, file: &File, stale: bool) -> Result<(), Error> {

@@ -41,6 +41,11 @@ pub(super) enum Command {
     Invites,
     /// List waiting and recent emails, with the result of each
     Emails,
+    /// Send a test email, and show the mail server's error if it fails
+    TestEmail {
+        #[arg(value_name = "ADDRESS")]
+        address: String,
+    },
     /// Revoke a user's invitation
     Uninvite {
         #[arg(value_name = "NAME")]
@@ -96,6 +101,11 @@ pub(super) async fn run(context: &mut Context<'_>, command: Command) -> Result<(
         }
         Command::Invites => list(context).await,
         Command::Emails => emails(context).await,
+        Command::TestEmail { address } => {
+            let client = context.client()?.with_min_timeout(EMAIL_TIMEOUT);
+            let sent: Value = client.send("sending the test email", V1::sendTestEmail, &json!({"to": address})).await?;
+            context.show(format!("The mail server accepted the test email to {address}"), &sent)
+        }
         Command::Uninvite { name } => uninvite(context, &name).await,
         Command::Reset { name } => {
             let users = super::lookup::find_named(&context.client()?, &name).await?;

@@ -21,7 +21,7 @@ use crate::health::clock_skew::PeerClocks;
 use crate::peer::ConnectionPurpose;
 use crate::peer_monitor::{ProbeResults, Prober, Quorum};
 use crate::raft::node::RaftNode;
-use crate::{BackupStatus, LastBackup, wire};
+use crate::{BackupStatus, LastBackup, MembershipError, wire};
 pub use quorumscale_cluster_types::backup::{BackupSchedule, KeySource};
 use quorumscale_state::{CLOCK_TOLERANCE, ReplicaId, Time};
 use std::collections::BTreeMap;
@@ -35,6 +35,10 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 /// The maximum grace period during which an unresponsive replica's backups still count, and during which a replica
 /// whose backup failed is not retried.
 const MAX_GRACE: Duration = Duration::from_secs(600);
+/// How long a caller waits for the backup that it requested. Less than the console's timeout.
+const SAVE_NOW_TIMEOUT: Duration = Duration::from_secs(15);
+/// How often that backup's replica is polled. Backups are named after their second, so two must be this far apart.
+const SAVE_NOW_POLL: Duration = Duration::from_secs(1);
 
 /// Why a replica could not be asked to save a backup.
 #[derive(Debug, thiserror::Error)]
@@ -95,6 +99,55 @@ impl BackupScheduler {
                 }
             }
         }
+    }
+
+    /// Saves a backup that includes log entry `index`, whether or not one is due. Returns `None` if it is still running.
+    pub async fn save_now(&self, index: u64) -> Result<Option<LastBackup>, MembershipError> {
+        let (started_at, refused) = (tokio::time::Instant::now(), MembershipError::Refused);
+        // A running backup may be older than `index`, and its replica would drop the request.
+        let id = loop {
+            let responses = preferred(&self.prober.probe_all().await);
+            let reports = || responses.iter().filter_map(|(id, it)| Some((*id, it.as_ref().ok()?.backups.as_ref()?)));
+            let rank = |(_, backups): &(ReplicaId, &wire::Backups)| (backups.problem.is_empty(), last(backups));
+            let Some((id, _)) = reports().max_by_key(rank) else {
+                return Err(refused(
+                    "no reachable replica saves backups: set cluster.backup.enabled to true, or download one with \
+                     \"quorumscale backup save\""
+                        .into(),
+                ));
+            };
+            let is_busy = reports().any(|(_, backups)| backups.busy);
+            tokio::time::sleep(SAVE_NOW_POLL).await;
+            if !is_busy {
+                break id;
+            }
+            if started_at.elapsed() > SAVE_NOW_TIMEOUT {
+                return Err(refused("another backup is being saved: try again when it has finished".into()));
+            }
+        };
+        self.prober.applied_everywhere(index, SAVE_NOW_POLL).await;
+        let requested = self.request_save(id).await;
+        requested.map_err(|reason| refused(format!("cannot request a backup from replica {id}: {reason}")))?;
+        while started_at.elapsed() < SAVE_NOW_TIMEOUT {
+            tokio::time::sleep(SAVE_NOW_POLL).await;
+            let mut responses = self.prober.probe_all().await;
+            responses.retain(|other, it| {
+                *other == id && it.as_ref().is_ok_and(|it| it.backups.as_ref().is_some_and(|backups| !backups.busy))
+            });
+            let Some(BackupStatus { last: newest, failures, .. }) = status(&responses, self.clocks.now()) else {
+                continue;
+            };
+            return match (failures.first(), newest.filter(|newest| newest.index >= index)) {
+                (None, Some(saved)) => Ok(Some(saved)),
+                (Some(failure), Some(saved)) => Err(refused(format!(
+                    "replica {id} saved {}, but reports a problem: {}",
+                    saved.path, failure.reason
+                ))),
+                (Some(failure), None) => Err(refused(format!("the backup failed on replica {id}: {}", failure.reason))),
+                (None, None) => Err(refused(format!("replica {id} did not save a current backup: try again"))),
+            };
+        }
+        Ok(None)
     }
 
     async fn request_save(&self, id: ReplicaId) -> Result<(), SaveRequestError> {

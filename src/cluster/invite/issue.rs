@@ -140,6 +140,12 @@ impl Issuer {
             WriteError::Unavailable(unavailable) => unavailable.into(),
             WriteError::Refused(refused) => MembershipError::Refused(refused.to_string()),
         })?;
+        // A retry gets the first attempt's outcome, but not its token.
+        if handle.view().invitation(&token.invitation()).is_none() {
+            return Err(MembershipError::Refused(
+                "an earlier attempt created an invitation, but its token was lost: create another one".into(),
+            ));
+        }
         Ok(IssuedInvitation { token, expires, replaces })
     }
 }

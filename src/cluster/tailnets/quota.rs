@@ -85,8 +85,10 @@ impl WriteQuotas {
     pub fn charge(&self, state: &State, source: Source, kind: &'static str, rows: &[Row], time: Duration) {
         let bytes: usize = rows.iter().filter_map(|row| row.value.as_ref()).map(Vec::len).sum();
         let work = (rows.len() / ROWS_PER_WRITE + bytes / BYTES_PER_WRITE).max(time.as_millis() as usize) as f64;
-        // Otherwise, admins could multiply their quota by writing through several replicas.
-        let work = work.max(f64::from(source == Source::Admins)).min(MAX_DEBT.as_secs_f64() * rate(state));
+        // Otherwise, admins could multiply their quota by writing through several replicas. A stored response
+        // belongs to a write that has been charged.
+        let is_change = source == Source::Admins && kind != "RememberResponse";
+        let work = work.max(f64::from(is_change)).min(MAX_DEBT.as_secs_f64() * rate(state));
         _ = self.work.reserve((state.tailnet_id(), source), work, rate(state), MAX_DEBT);
         if let Some(excess) = time.checked_sub(LONG_STEP).filter(|_| source == Source::Admins) {
             let writes = (excess.as_millis() as f64 * WRITES_PER_LONG_MILLI).min(MAX_DEBT.as_secs_f64() * rate(state));
@@ -135,7 +137,9 @@ impl Cluster {
         if !wait.is_zero() {
             tokio::time::sleep(wait).await;
         }
-        scope.account.count(|usage| usage.writes += 1);
+        if rules.cost > 0 {
+            scope.account.count(|usage| usage.writes += 1);
+        }
         Ok(scope.in_flight.acquire().await.ok())
     }
 

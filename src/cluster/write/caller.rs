@@ -37,8 +37,10 @@ impl Cluster {
         let mut caller = self.caller.as_deref().cloned().unwrap_or_default();
         caller.credential = caller.credential.and_then(|credential| match command {
             _ if command.is_observation() || command.is_bare() && ctx.origin.is_none() => None,
-            // A note records something that has already happened, so its credential is not checked again.
-            Command::Note(_) | Command::NodeNote { .. } => Some(Credential::Verified(credential.author())),
+            // These record something that has already happened, so their credential is not checked again.
+            Command::Note(_) | Command::NodeNote { .. } | Command::RememberResponse { .. } => {
+                Some(Credential::Verified(credential.author()))
+            }
             _ => Some(credential),
         });
         if ctx.origin.is_none() {

@@ -6,7 +6,7 @@ use quorumscale_state::Origin;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct WriteContext {
     /// The `Idempotency-Key` of an external request. A retry within a day changes nothing and returns the original
-    /// outcome.
+    /// outcome. A key covers one command, so a request's other commands need keys of their own, or none.
     pub idempotency_key: Option<String>,
     /// The actor to record in the audit log. `None` marks an internal write, which is not audited.
     pub origin: Option<Origin>,

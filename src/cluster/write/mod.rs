@@ -17,10 +17,9 @@
 //! acknowledges it, so no command is applied twice.
 //!
 //! A caller that may retry through another replica sends an `Idempotency-Key`. The state keeps the outcomes of the last
-//! 10,000 such requests for a day, separately for each principal. When the request creates an auth key or API key, the
-//! new key's secret is derived from its random prefix, the `Idempotency-Key` and the cluster's data key. A retry finds
-//! the prefix in the stored outcome and returns the same key, while a later request gets an unrelated key. Refusals are
-//! not stored, so an earlier, unanswered attempt may still take effect after a retry was refused.
+//! 10,000 such requests for a day, together with the responses that the API stores for them
+//! (`src/features/admin/retries.rs`). Refusals are not stored, so an earlier, unanswered attempt may still take effect
+//! after a retry was refused.
 
 pub mod attempt;
 mod caller;

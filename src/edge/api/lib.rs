@@ -40,7 +40,7 @@
 //!   replica's local state, which also works without a quorum.
 //! - **Writes** accept an `Idempotency-Key` of 1 to 128 visible ASCII characters. A retry by the same principal within
 //!   a day, through any replica, changes nothing and returns the first response, including the secret of a new key.
-//!   A retry that names a deleted key by its prefix returns 404.
+//!   `rest/retry.rs` does this for every operation.
 //! - **Errors** are RFC 9457 problems ([`types::Problem`]), with a `requestId` to search the logs for, and `code` and
 //!   `message` for clients of Headscale 0.29. Without a quorum, the status is 503 with `Retry-After`. A well-formed
 //!   request that conflicts with the current state returns 409, unless Headscale's clients expect another status.

@@ -3,14 +3,22 @@
 use crate::Options;
 use axum::body::HttpBody;
 use axum::extract::{MatchedPath, Request};
-use axum::http::Method;
+use axum::http::{Extensions, Method};
 use axum::middleware::Next;
 use axum::response::Response;
 use futures::FutureExt;
+use futures::future::BoxFuture;
+use quorumscale_admin::auth::Principal;
 use quorumscale_limits::RequestPermit;
 use quorumscale_limits::workers::on_behalf_of;
-use quorumscale_util::work::{Account, steps};
+use quorumscale_util::boxed;
+use quorumscale_util::request_id::TraceId;
+use quorumscale_util::work::{Account, inherit, steps};
 use std::sync::{Arc, LazyLock};
+use tracing::Instrument;
+
+/// Counts a request toward its limits. Also an extension of the request.
+type Permits = Arc<Vec<RequestPermit>>;
 
 const LARGE_BODY: u64 = 32 << 10;
 /// The number of nodes above which a list takes too long for an async worker.
@@ -26,7 +34,9 @@ pub fn is_large(body: &axum::body::Body) -> bool {
 }
 
 /// Handles a request whose tailnet has been selected. A delayed refusal holds none of its `permits`.
-pub(crate) async fn run(principal: &str, permits: Vec<RequestPermit>, request: Request, next: Next) -> Response {
+pub(crate) async fn run(principal: &str, permits: Vec<RequestPermit>, mut request: Request, next: Next) -> Response {
+    let permits = Permits::new(permits);
+    request.extensions_mut().insert(permits.clone());
     let Some(options) = request.extensions().get::<Arc<Options>>().cloned() else { return next.run(request).await };
     let matched = request.extensions().get::<MatchedPath>().cloned();
     let path = matched.as_ref().map_or("", MatchedPath::as_str);
@@ -53,4 +63,23 @@ pub(crate) async fn run(principal: &str, permits: Vec<RequestPermit>, request: R
         tokio::time::sleep(options.cluster.charge_refusal(principal)).await;
     }
     response
+}
+
+/// Runs a part of a request that continues if the client disconnects. It keeps the request's lane, ID and permits. The
+/// result is `None` if it panics.
+pub(crate) fn detach<T: Send + 'static>(
+    request: &Extensions,
+    task: BoxFuture<'static, T>,
+) -> BoxFuture<'static, Option<T>> {
+    let permits = request.get::<Permits>().cloned();
+    let principal = request.get::<Principal>().map(|principal| principal.actor.to_string()).unwrap_or_default();
+    let task = on_behalf_of(&principal, task).in_current_span();
+    let task = TraceId::current().unwrap_or_else(TraceId::random).scope(task).boxed();
+    let (sender, receiver) = tokio::sync::oneshot::channel();
+    boxed::spawn(inherit(async move {
+        let result = task.await;
+        drop(permits);
+        _ = sender.send(result);
+    }));
+    receiver.map(Result::ok).boxed()
 }

@@ -6,7 +6,7 @@ use crate::{Options, write};
 use bytes::Bytes;
 use quorumscale_cluster::WriteContext;
 use quorumscale_cluster::invite::{InvitationRequest, IssuedInvitation};
-use quorumscale_cluster::{Rotation, Unavailable};
+use quorumscale_cluster::{LastBackup, Rotation, Unavailable};
 use quorumscale_limits::workers::Workers;
 use quorumscale_recorder::RecordingId;
 use quorumscale_state::{Command, InvitationStep, ReplicaId, State as View};
@@ -125,6 +125,12 @@ pub async fn take_backup(
         }
     });
     Ok(receiver)
+}
+
+/// Saves a backup outside of the schedule. Returns `None` if it is still running.
+pub async fn back_up_now(options: &Options, ctx: WriteContext) -> Result<Option<LastBackup>, OperationError> {
+    AdminActions::record_or_fail(options, &ctx, None, admin_action("backup.request", "the whole state", "")).await?;
+    Ok(options.cluster.back_up_now().await?)
 }
 
 /// Audits the viewing of an SSH recording, which must not start unless this succeeds.

@@ -41,6 +41,7 @@ mod options;
 pub mod policy;
 pub mod provider_move;
 pub mod relays;
+pub mod retries;
 pub mod scim;
 mod secret;
 pub mod services;

@@ -54,11 +54,16 @@ impl NewKey {
         };
         let key = derive(prefix);
         match cluster.submit(ctx, command(&key)).await {
-            // A retry differs from the first request in its random prefix.
+            // Until the upgrade is finished, the random prefix makes a retry look like another request.
             Err(reused @ WriteError::Refused(Refused::IdempotencyKeyReused(_))) => {
                 replay(&cluster.view()).ok_or(reused)
             }
-            written => written.map(|done| (key, done)),
+            Ok(done) => {
+                let first = created_key(&done).filter(|(prefix, _)| *prefix != key.prefix);
+                let key = first.map_or(key, |(prefix, original)| Self { original, ..derive(prefix.into()) });
+                Ok((key, done))
+            }
+            Err(error) => Err(error),
         }
     }
 

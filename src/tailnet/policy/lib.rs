@@ -242,6 +242,24 @@ impl Policy {
         self.tag_owners.contains_key(tag)
     }
 
+    /// Returns all tags that a holder of the tags in `held` may assign, in time that is linear in `tagOwners`.
+    pub fn tags_owned_by(&self, held: &BTreeSet<Tag>) -> BTreeSet<Tag> {
+        let mut owned_by: BTreeMap<&Tag, Vec<&Tag>> = BTreeMap::new();
+        for (tag, owners) in &self.tag_owners {
+            for owner in owners {
+                if let TagGranter::Tag(owner) = owner {
+                    owned_by.entry(owner).or_default().push(tag);
+                }
+            }
+        }
+        let (mut owned, mut todo) = (BTreeSet::new(), Vec::from_iter(held));
+        while let Some(tag) = todo.pop() {
+            owned.insert(tag.clone());
+            todo.extend(owned_by.remove(tag).unwrap_or_default());
+        }
+        owned
+    }
+
     /// Returns whether `tagOwners` allows the user to assign the tag to a node.
     pub fn may_own(&self, state: &State, user: UserId, tag: &Tag) -> bool {
         let Some(access) = state.user(user).map(|user| &user.access) else { return false };

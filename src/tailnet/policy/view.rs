@@ -124,6 +124,11 @@ impl PolicyView {
         self.policy.may_tags_own(held, tag)
     }
 
+    /// Returns all tags that a holder of the tags in `held` may assign.
+    pub fn tags_owned_by(&self, held: &BTreeSet<Tag>) -> BTreeSet<Tag> {
+        self.policy.tags_owned_by(held)
+    }
+
     /// Returns the number of non-empty classes.
     pub fn class_count(&self) -> usize {
         self.classes.classes().filter(|(_, class)| !class.nodes.is_empty()).count()

@@ -88,8 +88,14 @@ pub(super) struct Incarnation {
 /// nothing, so they are safe to retry.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(super) struct RememberedRequest {
-    /// The hash of the command.
+    /// The hash of the request, or of the command if its key doesn't identify a request.
     pub fingerprint: SecretHash,
+    /// The name of the request's command. Empty if it wrote none, or if the fingerprint covers the command.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub command: String,
     pub done: Done,
+    /// The encrypted response. Empty until the request has finished.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub response: String,
     pub at: Time,
 }

@@ -75,6 +75,8 @@ pub(super) struct Indexes {
     pub posture_expiry: OrdSet<(Time, NodeId)>,
     pub incarnation: OrdSet<(Time, u64)>,
     pub remembered_request: OrdSet<(Time, String)>,
+    /// The total size of the remembered requests' responses.
+    pub response_bytes: usize,
     pub audit: audit::AuditIndex,
     pub audit_details: audit::detail::DetailIndex,
     /// Former node names, in the order in which they are forgotten.
@@ -309,6 +311,8 @@ pub(super) fn remembered_requests(
 ) {
     let member = |request: &RememberedRequest| (request.at, key.to_owned());
     move_member(&mut ix.remembered_request, old.map(member), new.map(member));
+    let size = |request: &RememberedRequest| request.response.len();
+    ix.response_bytes = ix.response_bytes + new.map_or(0, size) - old.map_or(0, size);
 }
 
 /// Updates a unique index.

@@ -78,6 +78,7 @@ mod webhook;
 mod write_set;
 
 pub use acme_challenge::{AcmeChallenge, AcmeChallenges, AcmeDigest, AcmeDigestError, CertificateDenied};
+pub use apply::dedupe::{EarlierAttempt, request_key};
 pub use audit::detail::{AuditAuthor, AuditChange, AuditFacts, AuditResource, AuditTarget};
 pub use audit::values::{AuditValue, AuditValues};
 pub use audit::{Actor, AdminAction, AuditRecord, Origin, wording};

@@ -15,8 +15,9 @@ use crate::revision::{Resource, Seen};
 use crate::sharing::ShareEdit;
 use crate::table::{ApiKeyOwners, AuthKeyCreators, Table};
 use crate::{
-    AlertKind, COMMAND_FORMAT, Command, Conflict, ConsoleSession, Done, Import, KeyHash, LogStreamEdit, ManagedDns,
-    Missing, Outcome, Owner, PreAuthKey, Refused, State, Tag, TailnetId, UserConflict, UserId, WebhookEdit,
+    AlertKind, COMMAND_FORMAT, Command, Conflict, ConsoleSession, Done, IdTokenKey, Import, KeyHash, LogStreamEdit,
+    ManagedDns, Missing, Outcome, Owner, PreAuthKey, Refused, SecretHash, ServiceEdit, ServicePrecondition, State, Tag,
+    TailnetId, Time, UserConflict, UserId, WebhookEdit, table,
 };
 
 /// The format of the previous release, and the oldest one whose rules this release has. `migrate` converts older data.
@@ -123,6 +124,45 @@ pub fn typed_result(command: &Command, done: Done) -> Done {
         _ => None,
     };
     typed.unwrap_or(done)
+}
+
+/// Hashes a command, excluding the fields that can differ between retries of the same request. The previous
+/// release recognizes a retry in this way, because its keys don't identify the request.
+pub(crate) fn fingerprint(command: &Command) -> SecretHash {
+    let mut command = command.clone();
+    match &mut command {
+        Command::Salted { request, .. } => return *request,
+        Command::Tailnet(edit) => {
+            return SecretHash::of(&String::from_utf8_lossy(&table::stored_value(&edit.without_random_values())));
+        }
+        Command::ApproveLogin { policy_version, seed, v4_pools, .. } => {
+            (*policy_version, *seed) = (0, 0);
+            v4_pools.clear();
+        }
+        Command::EditPostureAttributes { edit } => edit.policy_version = 0,
+        Command::SetTags { policy_version, .. } => *policy_version = 0,
+
+        Command::CreatePreAuthKey { note, .. } => note.creator = None,
+        Command::StartConsoleSession { session, .. } if session.issuer.is_some() => session.expires = Time::default(),
+        Command::EditWebhooks { edit: WebhookEdit::Create { url, .. } } => url.sealed.clear(),
+        Command::PutIdTokenKey { key, .. } => *key = IdTokenKey::default(),
+        Command::RecordClientUpdate { from_version, .. } => from_version.clear(),
+        Command::EditServices { edit: ServiceEdit::Put { expect, .. } | ServiceEdit::Delete { expect, .. } } => {
+            *expect = ServicePrecondition::Any;
+        }
+        Command::BackfillIps { seed } => *seed = 0,
+        Command::Import { sealed, .. } => sealed.clear(),
+        Command::EditLogStream { edit: LogStreamEdit::Set(config) } => {
+            config.sealed_secret.clear();
+            config.sealed_url.clear();
+        }
+        Command::RegisterWithKey { registration, .. } => {
+            registration.seed = 0;
+            registration.v4_pools.clear();
+        }
+        _ => {}
+    }
+    SecretHash::of(&serde_json::to_string(&command).expect("commands should serialize to JSON"))
 }
 
 /// Returns the name by which a stored refusal refers to a command.

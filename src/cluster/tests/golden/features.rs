@@ -105,6 +105,10 @@ pub(super) fn proposals(state: &State) -> Vec<Proposal> {
             delivery: Delivery::Retrying("busy".into()),
         })),
         feature(Command::Outbox(OutboxEdit::RetryNow)),
+        feature(Command::RememberResponse {
+            key: quorumscale_state::request_key("key", "digest"),
+            sealed: "sealed".into(),
+        }),
         Command::NodeNote {
             node: session.node,
             note: AdminAction { action: "sample".into(), subject: "node".into(), detail: String::new() },

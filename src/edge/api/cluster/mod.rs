@@ -94,6 +94,13 @@ pub fn operations() -> Vec<Operation> {
             .audits(&["backup.take"])
             .needs(Permission::TakeBackups)
             .description("The backup contains the server's private keys. Set `stale` to take one without a quorum."),
+        operation!(V1::backUpNow, post, "/cluster/backups", "Saves a backup outside of the schedule", back_up_now)
+            .audits(&["backup.request"])
+            .needs(Permission::TakeBackups)
+            .expensive()
+            .description(
+                "Uses the destination and key of the scheduled backups, and waits up to 15 seconds for the result.",
+            ),
         Operation::post("/cluster/snapshot", "createBackup", "Downloads an encrypted backup", encrypted_backup::take)
             .audits(&["backup.take"])
             .needs(Permission::TakeBackups)
@@ -125,6 +132,20 @@ struct TransferLeader {
 #[derive(JsonSchema, Serialize)]
 struct LeaderAnswer {
     leader: u64,
+}
+
+#[derive(JsonSchema, Serialize)]
+struct RequestedBackup {
+    /// The verified backup. Absent while it is still being saved, in which case the cluster's status shows the result.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    backup: Option<quorumscale_cluster::LastBackup>,
+}
+
+async fn back_up_now(
+    State(options): State<Arc<Options>>,
+    ctx: WriteContext,
+) -> Result<Json<RequestedBackup>, OperationError> {
+    Ok(Json(RequestedBackup { backup: cluster::back_up_now(&options, ctx).await? }))
 }
 
 const RENEWAL_OVERDUE: std::time::Duration = std::time::Duration::from_secs(14 * 24 * 60 * 60);

@@ -1,10 +1,17 @@
 //! The state of outgoing email.
 
+use crate::Options;
+use crate::rest::body::Body;
 use crate::rest::json::Json;
 use crate::rest::request::ReadState;
+use crate::types::Empty;
+use axum::extract::State;
+use quorumscale_admin::error::OperationError;
+use quorumscale_admin::mail;
 use quorumscale_state::outbox;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use std::sync::Arc;
 
 #[derive(Deserialize, JsonSchema, Serialize)]
 pub struct Emails {
@@ -34,4 +41,18 @@ pub(super) async fn list(ReadState(view): ReadState) -> Json<Emails> {
         error: email.delivery.error().cloned(),
     });
     Json(Emails { emails: emails.collect() })
+}
+
+#[derive(Deserialize, JsonSchema)]
+pub(super) struct TestEmail {
+    /// The recipient's address.
+    to: String,
+}
+
+pub(super) async fn send_test(
+    State(options): State<Arc<Options>>,
+    Body(TestEmail { to }): Body<TestEmail>,
+) -> Result<Json<Empty>, OperationError> {
+    mail::send_test(&options, &to).await?;
+    Ok(Json(Empty {}))
 }

@@ -4,13 +4,13 @@ use crate::Options;
 use crate::console::certificate::{ConsoleCertificate, over_https};
 use crate::rest::body::Body;
 use crate::rest::json::Json;
-use crate::rest::operation::Operation;
+use crate::rest::operation::{Operation, Reach};
 use crate::rest::request::ReadState;
 use crate::route::operation;
 use crate::types::Empty;
 use axum::Extension;
 use axum::extract::{Path, State};
-use quorumscale_admin::auth::Principal;
+use quorumscale_admin::auth::{Permission, Principal};
 use quorumscale_admin::error::OperationError;
 pub use quorumscale_admin::invites::UserInvite;
 use quorumscale_admin::invites::{InviteRequest, all, create, revoke};
@@ -28,6 +28,15 @@ pub(crate) fn operations() -> Vec<Operation> {
         operation!(V1::revokeUserInvite, delete, "/invites/{inviteId}", "Revokes an invitation", delete)
             .audits(&["user.uninvite"]),
         operation!(V1::listEmails, get, "/emails", "Lists waiting and recent emails", super::emails::list),
+        operation!(V1::sendTestEmail, post, "/emails/test", "Sends a test email", super::emails::send_test)
+            .not_audited("it only sends a fixed text")
+            .needs(Permission::Administer)
+            .reach(Reach::Operator)
+            .expensive()
+            .errors(&[409])
+            .description(
+                "Succeeds once the mail server has accepted the message. Otherwise, the error has the reason.",
+            ),
     ]
 }
 

@@ -8,6 +8,7 @@ pub mod problem;
 pub mod query;
 pub mod render;
 pub mod request;
+pub mod retry;
 pub mod revision;
 pub mod schema;
 pub mod shared;

@@ -9,7 +9,7 @@ use crate::auth::request_limits;
 use crate::openapi::{Describe, Draft};
 use crate::rest::json::Json;
 use crate::rest::problem::ApiError;
-use crate::rest::revision;
+use crate::rest::{retry, revision};
 use axum::extract::{Extension, FromRequest, FromRequestParts, Request};
 use axum::http::Method;
 use axum::http::request::Parts;
@@ -206,13 +206,21 @@ impl Operation {
 
     /// Returns the route. Erasing the handler's type keeps axum's services from being compiled for each one.
     pub fn into_route(self) -> MethodRouter {
+        let is_write = self.method != Method::GET && !matches!(self.audit, Audit::ChangesNothing);
         let Self { id, reach, method_filter, handler, .. } = self;
         on(method_filter, move |Extension(options): Extension<Arc<Options>>, request: Request| async move {
             reach.check(&options).map_err(ApiError)?;
             let ((mut parts, body), mut tailnet) = (request.into_parts(), Tailnet(options));
             let read = revision::prepare(id, &mut parts, &mut tailnet).await?;
-            let response = handler(Box::new(Call { parts, body, tailnet })).await;
-            let mut response = response.unwrap_or_else(|rejection| *rejection);
+            let for_retries = Tailnet(tailnet.0.clone());
+            let run: retry::Handler = Box::new(move |parts, body| {
+                let response = handler(Box::new(Call { parts, body, tailnet }));
+                Box::pin(async move { response.await.unwrap_or_else(|rejection| *rejection) })
+            });
+            let mut response = match is_write {
+                true => retry::run_once(id, for_retries, parts, body, run).await?,
+                false => run(parts, body).await,
+            };
             if let Some(read) = read.filter(|_| response.status().is_success()) {
                 response.headers_mut().insert(revision::REVISION, read);
             }

@@ -2,6 +2,7 @@
 
 use crate::rest::operation::Tailnet;
 use crate::rest::problem::ApiError;
+use crate::rest::retry::RequestKey;
 use axum::extract::{ConnectInfo, FromRequestParts};
 use axum::http::Extensions;
 use axum::http::request::Parts;
@@ -63,6 +64,9 @@ impl FromRequestParts<Tailnet> for WriteContext {
     async fn from_request_parts(parts: &mut Parts, _state: &Tailnet) -> Result<Self, ApiError> {
         let mut values = parts.headers.get_all("idempotency-key").iter();
         let origin = parts.extensions.get::<Origin>().cloned();
+        if let Some(RequestKey(key)) = parts.extensions.get::<RequestKey>() {
+            return Ok(Self { idempotency_key: Some(key.clone()), origin });
+        }
         let Some(value) = values.next() else { return Ok(Self { idempotency_key: None, origin }) };
         let bytes = value.as_bytes();
         let is_valid = values.next().is_none()

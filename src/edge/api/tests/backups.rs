@@ -15,3 +15,9 @@ async fn encrypted_backup_needs_long_passphrase() {
     let file = to_bytes(response.into_body(), usize::MAX).await.unwrap();
     assert!(file.starts_with(b"QSbackup"));
 }
+
+#[tokio::test]
+async fn backing_up_now_needs_a_schedule() {
+    let (status, text) = World::new().error("POST", "/cluster/backups", Value::Null).await;
+    assert!(status == 409 && text.contains("cluster.backup.enabled"), "{status} {text}");
+}

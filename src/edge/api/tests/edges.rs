@@ -120,8 +120,7 @@ async fn policy_changes_tell_a_retry_from_another_request() {
     let version = world.cluster.view().policy_version();
     for (index, first) in responses.iter().enumerate() {
         assert_eq!(&call(index, index).await.text, first, "the retry of request {index}");
-        // Both of these requests leave the same text behind, which is all that a key remembers.
-        for key in (0..requests.len()).filter(|&key| key != index && (index, key) != (1, 2)) {
+        for key in (0..requests.len()).filter(|&key| key != index) {
             let (status, text) = call(index, key).await.problem();
             assert!(status == 409 && text.contains("was used for another request"), "{index} with key {key}: {text}");
         }

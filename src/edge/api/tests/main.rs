@@ -36,6 +36,7 @@ mod policy;
 mod recordings;
 mod request_ids;
 mod requests;
+mod retries;
 mod revisions;
 mod revocation;
 mod services;

@@ -181,7 +181,7 @@ async fn retry_with_different_lifetime_is_rejected() {
     let first = create(Some(3600)).await;
     assert_eq!(first.0, 200);
     assert_eq!(create(Some(3600)).await, first);
-    assert_eq!(create(None).await, first);
+    assert_eq!(create(None).await.0, 409);
     assert_eq!(create(Some(7200)).await.0, 409);
 }
 

@@ -141,6 +141,13 @@ impl Principal {
         if let Credential::Token(_, grant) = &self.credential { Some(grant) } else { None }
     }
 
+    /// Returns a hash of everything that determines what the caller may do.
+    pub(crate) fn rights(&self, options: &crate::Options) -> quorumscale_state::SecretHash {
+        let limited = self.grant().filter(|grant| !grant.has_all_tags && !grant.tags.is_empty());
+        let tags = limited.map(|grant| options.policies.in_force(&options.cluster.view()).tags_owned_by(&grant.tags));
+        quorumscale_state::SecretHash::of(&serde_json::json!([self.role(), self.grant(), tags]).to_string())
+    }
+
     /// Returns the job that a federated identity's token was issued to.
     pub fn workload(&self) -> Option<&Workload> {
         if let Credential::Token(token, _) = &self.credential { token.workload.as_ref() } else { None }

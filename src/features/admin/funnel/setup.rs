@@ -38,13 +38,17 @@ impl Setup {
             return Ok(Vec::new());
         }
         let view = options.cluster.linearizable().await?;
+        // The first attempt got past these steps, and an admin may have changed their results since.
+        if ctx.idempotency_key.as_ref().is_some_and(|key| view.remembered_outcome(key).is_some()) {
+            return Ok(Vec::from_iter(self.sets_up_dns().then(|| delegation_step(options)).flatten()));
+        }
         let changes = self.settings(options, &view)?;
         options.settings.validate(&view, &changes).map_err(refusal)?;
         if let Some(text) = self.policy(options, &view)? {
             validate_for_write(options, view.clone(), text).await?.map_err(|error| refused(GRANTING, &error))?;
         }
 
-        // Repeating these steps has no effect, so the idempotency key is left for the command that follows them.
+        // The idempotency key is left for the command that follows these steps.
         let ctx = WriteContext { idempotency_key: None, ..ctx.clone() };
         let mut notes = options.settings.change(&ctx, &changes).await.map_err(refusal)?;
         reapplying(|| self.grant(options, &ctx)).await?;

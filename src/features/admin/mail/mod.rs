@@ -5,7 +5,7 @@ pub mod delivery;
 use crate::Options;
 use crate::error::{ErrorKind, OperationError};
 use crate::secret::{random_hex, seal};
-use quorumscale_accounts::mail::{Mailer, OauthClient, Security};
+use quorumscale_accounts::mail::{Letter, Mailer, OauthClient, Security, is_address};
 use quorumscale_config::key;
 use quorumscale_state::outbox::{self, Delivery, Message, OutboxEdit, Topic};
 use quorumscale_state::{Caller, Command, User};
@@ -74,6 +74,22 @@ pub async fn send_or_fail(options: &Options, messages: Vec<Message>) -> Result<(
         Delivery::Failed(error) => Err(OperationError::new(ErrorKind::UpstreamFailed, error)),
         _ => Ok(()),
     })
+}
+
+/// Sends a test message from this replica. It skips the queue, so that a failure is reported at once and not retried.
+pub async fn send_test(options: &Options, to: &str) -> Result<(), OperationError> {
+    /// Less than the timeouts of the console and the CLI.
+    const TIMEOUT: Duration = Duration::from_secs(12);
+    if !is_address(to) {
+        return Err(OperationError::bad_request(format!("{to:?} is not an email address such as alice@example.com")));
+    }
+    options.cluster.linearizable().await?;
+    let mailer = mailer(options)
+        .ok_or_else(|| OperationError::conflict("email is not set up: set smtp.host and smtp.from in the settings"))?;
+    let (id, text) = (random_hex::<16>(), format!("The server at {} can send email.\n", mailer.server_url));
+    let sent = mailer.send(Letter { id: &id, to, subject: "Quorumscale test email", text: &text }, TIMEOUT).await;
+    // Clients would retry a gateway error, which cannot fix a setting.
+    sent.map_err(|error| OperationError::conflict(error.to_string()))
 }
 
 /// Queues a notice in the background. The console has the same information, so a failure is only logged.

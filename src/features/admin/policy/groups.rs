@@ -137,7 +137,8 @@ async fn edit_policy(
         let change = change.as_ref();
         let first = first_attempt(&format!("changing {name}"), &request, view, |attempt| {
             let (text, _) = rewrite(view, attempt.before, &name, change).ok()?;
-            Some(replacement(&request, text, attempt.before, None))
+            let is_saved = view.policy_of_version(attempt.after)?.text == text;
+            is_saved.then(|| replacement(&request, text, attempt.before, None))
         })?;
         if let Some(attempt) = first {
             // A retry must not end a membership that was granted after the first attempt.

@@ -1,5 +1,8 @@
 //! Recognizes the retry of a policy change that depends on the active version. The first attempt replaced that
 //! version, so deciding again would produce a different command.
+//!
+//! This applies only to a retry without a stored response: during an upgrade from the previous release, or after the
+//! first attempt's replica failed.
 
 use crate::error::OperationError;
 use quorumscale_cluster::WriteContext;

@@ -119,7 +119,7 @@ pub(crate) fn run_request(txn: &mut Transaction, proposal: &Proposal) -> Outcome
         crate::revision::guard(txn, caller.seen.as_ref(), |txn| run_with_effects(txn, origin, proposal.time, command))
     };
     match proposal.idempotency_key.as_ref().filter(|_| !command.is_observation()) {
-        Some(key) => dedupe::apply_with_idempotency_key(txn, key, dedupe::fingerprint(command), run),
+        Some(key) => dedupe::apply_with_idempotency_key(txn, key, command, run),
         None => run(txn),
     }
 }
@@ -316,6 +316,10 @@ fn run(txn: &mut Transaction, time: Time, command: &Command) -> Result<Edited, R
             let subject =
                 audit::event::Subject { text: note.subject.clone(), ..audit::event::Subject::node(txn, *node) };
             return Ok(Edited::audited(Done::Nothing, &note.action, subject, &note.detail));
+        }
+        Command::RememberResponse { key, sealed } => {
+            dedupe::remember_response(txn, key, sealed);
+            return Ok(Edited::UNAUDITED);
         }
         Command::Salted { salt, edit, .. } => {
             return Ok(Edited { done: Done::Salt(salt.clone()), ..edit.apply(txn)? });

@@ -477,12 +477,17 @@ pub enum Command {
         node: NodeId,
         note: AdminAction,
     },
-    /// An edit that contains secrets, which differ each time it is built. A retry is recognized by `request`, and
-    /// returns the first `salt`, from which the caller derives the same secrets.
+    /// An edit that contains secrets, which differ each time it is built. A retry that finds no stored response gets
+    /// the first `salt`, from which it derives the same secrets. `request` identifies it for the previous release.
     Salted {
         request: SecretHash,
         salt: String,
         edit: people::PeopleEdit,
+    },
+    /// Stores the encrypted response to the request with this [`request_key`](crate::request_key), for its retries.
+    RememberResponse {
+        key: String,
+        sealed: String,
     },
 
     // The observations of replicas, which have no caller, audit entry or idempotency key.

@@ -251,6 +251,10 @@ pub(crate) fn of(command: &Command, state: &State) -> Rules {
         Tailnet(TailnetEdit::Create(_) | TailnetEdit::Import { .. }) => cluster(Deferrable),
         Wake(wake) => self_service(Deferrable, Members::owner(state.node(wake.node).map(|node| &node.owner))),
         FunnelDomain(edit) => cluster(Revocation).removing(edit.nodes.is_empty()),
+        // A request that wrote a command has already been charged.
+        RememberResponse { key, .. } => {
+            Rules { cost: usize::from(state.remembered_outcome(key).is_none()), ..tailnet(Upkeep) }
+        }
         RebindName(_) => tailnet(Revocation),
         Restoration(_) | Usage(_) => cluster(Upkeep),
         Share(ShareEdit::Revoke { .. } | ShareEdit::Leave { .. }) => tailnet(Revocation).removing(true),

@@ -74,6 +74,44 @@ fn idempotency_key_spans_replicas() {
 }
 
 #[test]
+fn request_key_identifies_the_request_instead_of_the_command() {
+    let mut world = World::new();
+    let mut attempt = |digest: &str, command: Command| {
+        let proposal = keyed(world.proposal(command), &quorumscale_state::request_key("k", digest));
+        world.apply(&proposal)
+    };
+    let (first, reused) = (attempt("a", create_user("carol")), Err(Refused::IdempotencyKeyReused("k".into())));
+    assert!(first.is_ok());
+    assert_eq!(attempt("a", create_user("dave")), first);
+    assert_eq!(attempt("b", create_user("carol")), reused);
+    assert_eq!(attempt("a", Command::DeleteUser { id: UserId(1) }), reused);
+}
+
+#[test]
+fn first_response_is_kept_and_blocks_a_delayed_attempt() {
+    let mut world = World::new();
+    let key = quorumscale_state::request_key("k", "a");
+    for sealed in ["first", "second"] {
+        world.ok(Command::RememberResponse { key: key.clone(), sealed: sealed.into() });
+    }
+    assert_eq!(world.state.earlier_attempt(&key).unwrap().response, Some("first"));
+    let delayed = keyed(world.proposal(create_user("carol")), &key);
+    assert_eq!(world.apply(&delayed), Err(Refused::IdempotencyKeyReused("k".into())));
+}
+
+#[test]
+fn large_responses_evict_the_oldest() {
+    let mut world = World::new();
+    for key in ["a", "b", "c"] {
+        let key = quorumscale_state::request_key(key, "digest");
+        let proposal = world.proposal(Command::RememberResponse { key, sealed: "x".repeat(6 << 20) });
+        let index = world.state.index() + 1;
+        assert_eq!(world.state.apply(index, &proposal).outcome, Ok(Done::Nothing));
+    }
+    assert_eq!(["a", "b", "c"].map(|key| world.state.remembered_outcome(key).is_some()), [false, true, true]);
+}
+
+#[test]
 fn idempotency_key_ignores_rejections() {
     let mut world = World::new();
     let refused = keyed(world.proposal(create_user("alice")), "k");

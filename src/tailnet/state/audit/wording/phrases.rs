@@ -17,6 +17,7 @@ pub(super) fn general(action: &str) -> Option<&'static str> {
         "apikey.create" => "{actor} created the API key {subject}",
         "apikey.delete" => "{actor} deleted the API key {subject}",
         "apikey.expire" => "{actor} expired the API key {subject}",
+        "backup.request" => "{actor} requested a backup",
         "backup.take" => "{actor} downloaded a backup",
         "cluster.import" => "{actor} imported {subject}",
         "cluster.restore" => "{actor} was restored from {subject}",

@@ -1,6 +1,6 @@
 // The switch for scheduled backups, their status, and manual backups.
 
-import { download } from "../../core/api.js";
+import { download, request } from "../../core/api.js";
 import { badge } from "../../ui/badges.js";
 import { linkButton, markAsWrite, whileBusy, writeButton } from "../../ui/buttons.js";
 import { switchControl } from "../../ui/controls.js";
@@ -27,6 +27,7 @@ import { settingLink } from "./status.js";
 export function backupCard(app, status, refresh) {
   const actions = [
     linkButton("Backup settings", `#/settings/${BACKUPS_ENABLED}`),
+    app.canWrite && status.backup && writeButton("Back up now", () => backUpNow(refresh)),
     app.canWrite && writeButton("Download a backup", downloadBackup, { icon: "download" }),
   ];
   return card(
@@ -142,6 +143,13 @@ function backupLocation({ path }, { is_local_only: isLocalOnly }) {
     ".",
   ];
   return [h("span", { class: "mono" }, breakable(path)), isLocalOnly && h("p", { class: "help" }, advice)];
+}
+
+/** @param {() => Promise<void>} refresh */
+async function backUpNow(refresh) {
+  const { backup } = await request("POST", "/cluster/backups");
+  notify(backup ? "The backup was saved and verified." : "The backup is still being saved. This page will show it.");
+  await refresh();
 }
 
 function downloadBackup() {

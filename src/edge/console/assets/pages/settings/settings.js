@@ -13,6 +13,7 @@ import { cleanupPreview } from "./cleanup.js";
 import { sectionTitle } from "./labels.js";
 import { SettingsSection } from "./section.js";
 import { providerActions } from "./provider.js";
+import { testEmailButton } from "./test-email.js";
 
 /** @typedef {import("../../types").Setting} Setting */
 /** @typedef {import("../../types").Settings} Settings */
@@ -80,6 +81,9 @@ export async function settingsView(app, page, target = "") {
     }),
   );
   rows.get(target)?.element.classList.add("target");
+  if (all.some(({ key, editable }) => key === "smtp.host" && editable)) {
+    rows.get("smtp.host")?.element.before(testEmailButton());
+  }
   rows.get("node.cleanup.after")?.element.after(cleanupPreview((key) => rows.get(key)?.value()));
   return { content: [notices, navigation(sections, target, page)], actions: app.canWrite && !isHosted() && importing };
 }
