@@ -1,7 +1,7 @@
 //! Lists and reads stored recordings. The recorder itself never serves them, because every recorded node can reach it.
 
 use crate::header::{MAX_HEADER, Summary};
-use crate::name::{RecordingId, RecordingName};
+use crate::name::{Progress, RecordingId, RecordingName};
 use crate::store;
 use crate::upload::Bucket;
 use bytes::Bytes;
@@ -93,7 +93,7 @@ impl Archive {
         match self {
             Self::Directory(directory) => {
                 let path = directory.join(name.path());
-                send_file(&path, sender).await.map_err(|error| ArchiveError::Io(path, error))
+                send_file(&path, name.progress, sender).await.map_err(|error| ArchiveError::Io(path, error))
             }
             Self::Bucket(bucket) => {
                 let object: S3Url = format!("{}/{}", bucket.prefix, name.path()).parse()?;
@@ -103,10 +103,12 @@ impl Archive {
     }
 }
 
-/// Sends only complete lines, so that an active recording can be played too.
-async fn send_file(path: &Path, sender: mpsc::Sender<Bytes>) -> io::Result<()> {
+/// Sends only the complete lines of an unfinished recording, so that it can be played too. A complete recording is sent
+/// as it is, because an unfinished line in it is damage that the reader must see.
+async fn send_file(path: &Path, progress: Progress, sender: mpsc::Sender<Bytes>) -> io::Result<()> {
     let file = tokio::fs::File::open(path).await?.into_std().await;
     let (file, length) = blocking(move || store::end_of_last_line(&file).map(|length| (file, length))).await?;
+    let length = if progress == Progress::Complete { u64::MAX } else { length };
     let mut parts = ReaderStream::with_capacity(tokio::fs::File::from_std(file).take(length), 64 << 10);
     while let Some(part) = parts.try_next().await? {
         if sender.send(part).await.is_err() {

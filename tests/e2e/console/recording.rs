@@ -72,4 +72,13 @@ async fn admin_plays_a_recording() {
     open_page(&auditor, &format!("#/recording/{id}")).await;
     auditor.shows("Only admins can play recordings", PAGE_TIMEOUT).await;
     assert_eq!(cluster.cli(1, "audit list").matches("playback.start").count(), 1);
+    drop(auditor);
+
+    let browser = signed_in(&cluster, 1, "admin").await;
+    for (content, lines) in [(format!("{header}\n[0, \"o\", \"cut o"), "1 line"), ("x\ny\n".into(), "2 lines")] {
+        std::fs::write(day.join(format!("{id}.cast")), content).expect("a file");
+        open_page(&browser, "#/audit").await;
+        open_page(&browser, &format!("#/recording/{id}")).await;
+        browser.shows(&format!("{lines} cannot be read"), PAGE_TIMEOUT).await;
+    }
 }

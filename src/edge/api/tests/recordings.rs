@@ -39,9 +39,12 @@ async fn recordings_are_listed_and_each_viewing_is_audited() {
     }
     assert_eq!(viewings(&world), 0);
     for count in 1..=2 {
-        assert_eq!(world.call("GET", &format!("{RECORDINGS}/{WEB}"), Value::Null).await.text, CAST);
+        let text = world.call("GET", &format!("{RECORDINGS}/{WEB}"), Value::Null).await.text;
+        assert_eq!(text, format!("{CAST}[0.2,\"o\",\"unfini"), "damage to a complete recording should be visible");
         assert_eq!(viewings(&world), count);
     }
+    let active = format!("{RECORDINGS}/20260103T000000Z-db-00000001");
+    assert_eq!(world.call("GET", &active, Value::Null).await.text, CAST);
 }
 
 #[tokio::test]

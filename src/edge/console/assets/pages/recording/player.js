@@ -6,7 +6,7 @@ import { button, linkButton } from "../../ui/buttons.js";
 import { select } from "../../ui/controls.js";
 import { saveFile } from "../../ui/csv.js";
 import { h, show } from "../../ui/dom.js";
-import { dateTime, errorText } from "../../ui/format.js";
+import { count, dateTime, errorText } from "../../ui/format.js";
 import { callout, card, definitions, help, pageHeader } from "../../ui/layout.js";
 import { Screen } from "./screen.js";
 
@@ -44,7 +44,13 @@ export async function playerPage(app, id) {
     { class: "stack" },
     pageHeader({ ...heading, description: "This viewing was added to the audit log.", actions: save }),
     cast.isTruncated && callout("warn", "Only the first 16 MB are played", "Download the recording to see the rest."),
-    player(app, cast),
+    cast.damagedLines > 0 &&
+      callout(
+        "bad",
+        "This recording is damaged",
+        `${count(cast.damagedLines, "line")} cannot be read, so output may be missing. Download the file to inspect it.`,
+      ),
+    cast.events.length ? player(app, cast) : !cast.damagedLines && callout("info", "", "No output was recorded."),
     card({ title: "Session" }, facts(id, cast.header)),
   );
 }
@@ -54,7 +60,10 @@ export async function playerPage(app, id) {
  * @returns {Cast}
  */
 function parse({ text, isTruncated }) {
-  const [header, ...lines] = text.split("\n").map((line) => {
+  const rows = text.split("\n");
+  // The last line is empty, or was cut off at the size limit.
+  if (isTruncated || !rows.at(-1)) rows.pop();
+  const [header, ...lines] = rows.map((line) => {
     try {
       return JSON.parse(line);
     } catch {
@@ -63,13 +72,15 @@ function parse({ text, isTruncated }) {
   });
   const events = [];
   let [time, recorded] = [0, 0];
-  for (const [at, kind, output] of lines.filter(Array.isArray)) {
-    if (kind !== "o" || !Number.isFinite(at) || typeof output !== "string") continue;
+  const valid = lines.filter((line) => Array.isArray(line) && Number.isFinite(line[0]) && typeof line[2] === "string");
+  const damagedLines = lines.length - valid.length + (header?.version === 2 ? 0 : 1);
+  for (const [at, kind, output] of valid) {
+    if (kind !== "o") continue;
     time += Math.min(Math.max(at - recorded, 0), MAX_PAUSE);
     recorded = at;
     events.push({ time, text: output });
   }
-  return { header: header ?? {}, events, isTruncated };
+  return { header: header ?? {}, events, isTruncated, damagedLines };
 }
 
 /**

@@ -12,6 +12,8 @@ export interface Cast {
   /** The output, with its time in seconds. Long pauses are shortened. */
   events: { time: number; text: string }[];
   isTruncated: boolean;
+  /** The number of lines that are not a valid header or event. */
+  damagedLines: number;
 }
 
 /** A character on the screen, and the CSS classes of its colors. */
