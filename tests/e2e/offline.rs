@@ -45,6 +45,22 @@ async fn only_a_lasting_absence_is_reported() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn first_alert_is_on_time_and_links_to_the_node() {
+    let config = "outbound: {allowed_networks: [127.0.0.0/8]}\n".into();
+    let cluster = Cluster::start_with(1, Settings { config, ..Settings::default() }).await;
+    let (receiver, mut nas) = (subscribe(&cluster, "--events nodeOffline").await, Tailscaled::start().await);
+    nas.join(&cluster.url(1), "nas", &cluster.cli(1, "preauthkeys create --tags tag:nas"), &[]);
+    eventually("it is online", TIMEOUT, || cluster.nodes(1)[0]["online"] == true).await;
+    cluster.cli(1, "settings set node.offline_alerts.nodes nas node.offline_alerts.delay 2s");
+    tokio::time::sleep(Duration::from_secs(1)).await;
+    nas.power_off();
+    // A client that has not reconnected since a fault would get 225 seconds.
+    eventually("the alert arrives", Duration::from_secs(60), || receiver.events("nodeOffline").len() == 1).await;
+    let url = receiver.event("nodeOffline").await["data"]["url"].to_string();
+    assert!(url.contains("#/machines/1"), "{url}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs root for network namespaces"]
 async fn neighbor_sends_the_magic_packet() {
     const CAPTURE: &str = "import socket

@@ -85,8 +85,10 @@ fn console_page(context: &Context, path: &str) -> String {
 }
 
 fn alert_data(alert: &Alert, context: &Context) -> Value {
+    let machine = alert.data.get("nodeID").map(|id| format!("machines/{id}"));
     let page = match alert.kind {
         kind if kind.is_request() => "approve",
+        AlertKind::NodeOffline | AlertKind::NodeOnline => machine.as_deref().unwrap_or("machines"),
         AlertKind::RouteUnavailable => "network",
         AlertKind::ServiceUnavailable => "services",
         AlertKind::CredentialSuspended => "keys",

@@ -21,9 +21,16 @@ pub struct Watch {
     /// Since when each node has differed from its last report.
     changed: BTreeMap<NodeId, Instant>,
     last_report: Option<Instant>,
+    /// The nodes that were connected after the cluster's last fault, which therefore doesn't explain their absence.
+    pub reconnected: BTreeSet<NodeId>,
 }
 
 impl Watch {
+    pub fn note_connected(&mut self, view: &View) {
+        self.reconnected.extend(view.sessions().map(|session| session.node).filter(|node| view.is_reached(*node)));
+    }
+
+    /// Sends the alerts that are due. `min_delay` applies to the nodes that have not reconnected.
     pub async fn round(&mut self, options: &Options, min_delay: Duration) {
         let (view, delay) = (options.cluster.view(), options.setting(key::NODE_OFFLINE_ALERTS_DELAY));
         let selection = Selection::of_nodes(&view, &options.setting(key::NODE_OFFLINE_ALERTS_NODES));
@@ -40,6 +47,7 @@ impl Watch {
                 node.last_seen.filter(|_| !view.is_online(node.id)).map(|time| options.cluster.now().since(time));
             let since =
                 *self.changed.entry(node.id).or_insert(before.get(&node.id).copied().unwrap_or_else(Instant::now));
+            let min_delay = if self.reconnected.contains(&node.id) { Duration::ZERO } else { min_delay };
             let (list, wait) =
                 if is_online { (&mut online, delay.min(PAUSE)) } else { (&mut offline, delay.max(min_delay)) };
             if since.elapsed().min(seen.unwrap_or(Duration::MAX)) >= wait && list.len() < MAX_REPORTED {

@@ -36,6 +36,10 @@ pub async fn run(options: Options, root: Cluster, mut config: LiveConfig, settle
             if config.changed().await.is_err() {
                 std::future::pending().await
             }
+            if std::mem::replace(&mut known, replicas()) != known {
+                calm_since = Instant::now();
+            }
+            watch.note_connected(&options.cluster.view());
             continue;
         }
         let (started, round) =
@@ -50,12 +54,17 @@ pub async fn run(options: Options, root: Cluster, mut config: LiveConfig, settle
         options.cluster.report(Concern::OfflineNodes, root.is_leader().then(|| problem(&options)).flatten());
         if std::mem::replace(&mut known, replicas()) != known {
             calm_since = Instant::now();
+            watch.reconnected.clear();
         }
         if was_disturbed || !is_working || !options.cluster.view().is_active() {
             (calm_since, watch) = (Instant::now(), alerts::Watch::default());
             continue;
         }
         let is_settled = calm_since.elapsed() >= settle;
+        // Right after a fault, the state can still have sessions that the fault has closed.
+        if !is_settled && calm_since.elapsed() >= settle / 15 {
+            watch.note_connected(&options.cluster.view());
+        }
         watch.round(&options, if is_settled { Duration::ZERO } else { settle }).await;
         // If no client at all gets through, the fault is probably on our side.
         if is_settled && options.cluster.view().online_count() > ingresses(&options) {
