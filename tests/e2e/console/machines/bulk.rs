@@ -38,11 +38,12 @@ pub async fn tags_and_retries_failures(browser: &Chromium, tailnet: &Tailnet) {
 
     act_on(browser, &[9, 20, 30], "Edit tags").await;
     browser.click("#field-mode [value=Remove]").await;
-    complete(browser, &[("tags", "tag:prod")], "Updated 2 of 3 machines").await;
+    complete(browser, &[("removed", "sever")], "tag:sever is not on any of these machines").await;
+    complete(browser, &[("removed", "tag:prod")], "Updated 1 of 3 machines").await;
     browser.shows("machine-9\tThe last tag cannot be removed", PAGE_TIMEOUT).await;
     capture(browser, "machines-failures").await;
     tailnet.call("POST", "/node/9/tags", json!({"tags": ["tag:prod", "tag:server"]})).await;
-    complete(browser, &[], "Updated 3 machines").await;
+    complete(browser, &[], "Updated 2 machines. 1 machine needed no change.").await;
     assert_eq!(tailnet.count("tag=prod").await, 0);
 
     act_on(browser, &[20], "Edit tags").await;

@@ -24,24 +24,31 @@ const FAILURES_PER_PAGE = 8;
  */
 export async function runBatch(batch, machines) {
   const total = count(machines.length, "machine");
+  let [changed, unchanged] = [0, 0];
+  /** @param {Machine} machine */
+  const apply = async (machine) => {
+    if ((await batch.apply(machine)) === false) unchanged += 1;
+    else changed += 1;
+  };
   for (let remaining = machines; remaining.length;) {
     /** @type {Failure[]} */
-    const failures = await withProgress(batch.title, (report, signal) => applyAll(batch, remaining, report, signal));
-    const title = `${batch.done} ${machines.length - failures.length} of ${total}`;
+    const failures = await withProgress(batch.title, (report, signal) => applyAll(apply, remaining, report, signal));
+    const title = `${batch.done} ${changed} of ${total}`;
     if (failures.length && !(await offerRetry(title, failures))) return false;
     remaining = failures.map(({ machine }) => machine);
   }
-  await (batch.report ?? notify)(`${batch.done} ${total}.`);
+  const rest = unchanged ? ` ${count(unchanged, "machine")} needed no change.` : "";
+  await (batch.report ?? notify)(`${batch.done} ${count(changed, "machine")}.${rest}`);
   return true;
 }
 
 /**
- * @param {Batch} batch
+ * @param {Batch["apply"]} apply
  * @param {Machine[]} machines
  * @param {(done: number, total: number) => void} report
  * @param {AbortSignal} signal
  */
-async function applyAll(batch, machines, report, signal) {
+async function applyAll(apply, machines, report, signal) {
   const queue = [...machines];
   /** @type {Failure[]} */
   const failures = [];
@@ -51,7 +58,7 @@ async function applyAll(batch, machines, report, signal) {
   const work = async () => {
     for (let machine = next(); machine; machine = next()) {
       try {
-        await batch.apply(machine);
+        await apply(machine);
       } catch (error) {
         failures.push({ machine, reason: errorText(error) });
         // The remaining requests would fail for the same reason.

@@ -137,35 +137,50 @@ async function editTags(machines) {
   const personal = machines.filter((machine) => !machine.tags.length).map((machine) => machine.givenName);
   const description =
     personal.length > 0 && `A tagged machine no longer belongs to a user. This affects ${few(personal)}.`;
+  const inUse = [...new Set(machines.flatMap((machine) => machine.tags))];
+  /** @type {import("../../ui/types").Field[]} */
   const fields = [
     { name: "mode", label: "Change", type: "segmented", options: ["Add", "Remove", "Replace"] },
-    await tagField(machines.flatMap((machine) => machine.tags)),
+    { ...(await tagField(inUse)), when: ({ mode }) => mode !== "Remove" },
+    {
+      name: "removed",
+      label: "Tags",
+      type: "tags",
+      options: inUse,
+      required: true,
+      vocabulary: { noun: "tag", prefix: "tag:", unknown: "is not on any of these machines." },
+      when: ({ mode }) => mode === "Remove",
+    },
   ];
   const result = await form(`Edit tags for ${count(machines.length, "machine")}`, fields, "Save", (values) => values, {
     description,
   });
   if (!result) return false;
-  const chosen = /** @type {{ mode: string, tags: string }} */ (result);
+  const { mode = "", removed = "", tags = removed } = /** @type {Record<string, string>} */ (result);
   return {
     title: "Changing tags",
     done: "Updated",
-    apply: (machine) => retag(machine, chosen.mode, chosen.tags.split(",")),
+    apply: (machine) => retag(machine, mode, tags.split(",")),
   };
 }
 
 /**
+ * Returns false if the machine's tags were already as requested.
  * @param {Machine} machine
  * @param {string} mode
  * @param {string[]} chosen
  */
 async function retag(machine, mode, chosen) {
+  let isChanged = false;
   await update(`/node/${machine.id}`, async ({ node }, headers) => {
     if (mode === "Replace") checkUnchanged("its tags", machine.tags, node.tags, chosen);
     const current = mode === "Replace" ? [] : node.tags;
     const others = current.filter((tag) => !chosen.includes(tag));
     const tags = mode === "Remove" ? others : [...others, ...chosen];
-    if (tags.length === current.length) return;
+    if (tags.length === node.tags.length && tags.every((tag) => node.tags.includes(tag))) return;
     if (!tags.length) throw new Error("The last tag cannot be removed. Change the machine's owner to a user instead.");
     await request("POST", `/node/${machine.id}/tags`, { tags }, headers);
+    isChanged = true;
   });
+  return isChanged;
 }

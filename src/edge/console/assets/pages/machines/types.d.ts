@@ -21,5 +21,6 @@ export interface Batch {
   title: string;
   /** The verb that reports success, such as "Deleted". */
   done: string;
+  /** Resolves to false if the machine needed no change. */
   apply: (machine: Machine) => Promise<unknown>;
 }
