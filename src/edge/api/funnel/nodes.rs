@@ -44,6 +44,10 @@ pub(crate) async fn list(
 
 fn describe(view: &View, policy: &PolicyView, node: &Node) -> FunnelNode {
     let ports = forwarded_ports(view, policy, node);
+    let reason = match &ports {
+        Ok(ports) => (!has_ready_ingress(view, ports)).then(|| Blocked::NoIngress.to_string()),
+        Err(blocked) => Some(blocked.to_string()),
+    };
     FunnelNode {
         id: node.id.to_string(),
         name: node.given_name.clone(),
@@ -52,12 +56,12 @@ fn describe(view: &View, policy: &PolicyView, node: &Node) -> FunnelNode {
             Owner::User(user) => view.user(*user).map(|user| user.name.clone()).into_iter().collect(),
             Owner::Tags(tags) => tags.iter().map(|tag| tag.as_str().to_owned()).collect(),
         },
-        state: match &ports {
-            Err(_) => FunnelNodeState::Blocked,
-            Ok(_) if view.is_online(node.id) => FunnelNodeState::Public,
-            Ok(_) => FunnelNodeState::Offline,
+        state: match &reason {
+            Some(_) => FunnelNodeState::Blocked,
+            None if view.is_online(node.id) => FunnelNodeState::Public,
+            None => FunnelNodeState::Offline,
         },
-        reason: ports.as_ref().err().map(|blocked| sentence(&blocked.to_string())),
+        reason: reason.as_deref().map(sentence),
         ports: ports.unwrap_or_default(),
     }
 }
@@ -68,6 +72,14 @@ enum Blocked {
     Denied(#[from] quorumscale_policy::FunnelDenied),
     #[error("no ingress listens on a port that the policy allows for the node")]
     NoPort,
+    #[error("no ingress is ready to forward connections: see the ingresses in Funnel's status")]
+    NoIngress,
+}
+
+fn has_ready_ingress(view: &View, ports: &[u16]) -> bool {
+    let ready = view.replicas().filter(|replica| view.ingress_health(replica.id).is_healthy());
+    let mut reports = ready.filter_map(|replica| view.ingress_report(replica.id));
+    reports.any(|report| report.ports.iter().any(|port| ports.contains(port)))
 }
 
 fn forwarded_ports(view: &View, policy: &PolicyView, node: &Node) -> Result<Vec<u16>, Blocked> {

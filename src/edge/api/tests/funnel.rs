@@ -111,6 +111,11 @@ async fn lists_distinguish_public_and_blocked_nodes() {
     assert!(machines["total"] == 1 && machines["machines"][0]["id"] == "2", "{machines}");
     assert_eq!(get("/node/1/details").await["machine"]["funnelIngress"], true);
 
+    report(&world, 1, IngressReport { problem: Some("tailscaled has exited".into()), ..ingress_report(1, 7) }).await;
+    assert!(world.cluster.view().funnel_addresses().is_empty());
+    let web = get("/funnel/nodes?offset=1").await["nodes"][0].take();
+    assert!(web["state"] == "blocked" && web["reason"].as_str().unwrap().contains("ingress is ready"), "{web}");
+
     assert_eq!(world.ok("POST", "/funnel/disable", Value::Null).await["published"], 0);
     assert_eq!(get("/funnel/nodes").await["nodes"][1]["state"], "blocked");
     assert_eq!(get("/machines?property=funnel").await["total"], 0);
