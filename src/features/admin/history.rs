@@ -1,7 +1,7 @@
 //! Finds the audit log entries about a node or a user.
 
 use crate::formats::read_id;
-use quorumscale_state::{Actor, AuditRecord, AuditTarget, NodeId, State, UserId};
+use quorumscale_state::{Actor, AuditAuthor, AuditRecord, AuditTarget, NodeId, State, User, UserId};
 
 /// A node or user. Entries are matched by ID, so renamed and deleted resources keep their history.
 pub struct Resource {
@@ -57,6 +57,16 @@ impl Resource {
         let Some((_, ids)) = subject.split_once(" nodes: ") else { return false };
         ids.split(", ").any(|id| self.reference.strip_prefix("node ") == Some(id))
     }
+}
+
+/// Returns the user who made a change, unless it was one of their nodes.
+pub fn acting_user<'v>(view: &'v State, record: &AuditRecord, author: &AuditAuthor) -> Option<&'v User> {
+    let id = match record.actor.as_ref().filter(|_| *author != AuditAuthor::Node)? {
+        Actor::Member(id) => *id,
+        Actor::Operator(name) => name.strip_prefix("user ")?.parse().ok()?,
+        Actor::Tagged(_) => return None,
+    };
+    view.user(id).map(|user| &**user)
 }
 
 #[cfg(test)]

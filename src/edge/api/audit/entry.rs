@@ -3,6 +3,7 @@
 use super::render_record;
 use super::wording::AuditWording;
 use crate::types;
+use quorumscale_admin::history::acting_user;
 use quorumscale_log_stream::entry::FieldChange;
 use quorumscale_state::wording::Wording;
 use quorumscale_state::{
@@ -24,6 +25,9 @@ pub(super) struct AuditEntry {
     /// The kind of actor. Absent in entries from 0.3.0 and earlier.
     #[serde(skip_serializing_if = "Option::is_none")]
     author: Option<Author>,
+    /// The current name of the user who made the change in the console, if it differs from the one in the entry.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    renamed_actor: Option<String>,
     /// The resource that the entry is about, if it records one.
     #[serde(skip_serializing_if = "Option::is_none")]
     resource: Option<NamedResource>,
@@ -98,6 +102,7 @@ impl AuditEntry {
             description: wording.description(),
             wording: wording.into(),
             author,
+            renamed_actor: renamed_actor(view, record, &facts.author),
             resource: facts.resource.map(|it| NamedResource { target: it.target.to_string(), name: it.name }),
             key_expiry: facts.expiry.map(|expiry| match expiry {
                 Expiry::Never => "never".to_owned(),
@@ -135,6 +140,24 @@ fn mentioned(change: &AuditChange) -> Vec<AuditTarget> {
         _ => None,
     });
     values.chain([change.target.clone()]).collect()
+}
+
+/// Returns the current names of an entry's actor and resource. Each is empty unless it is an existing user or node.
+pub(super) fn current_names(view: &State, record: &AuditRecord) -> (String, String) {
+    let facts = view.audit_facts(record.id).unwrap_or_default();
+    let actor = acting_user(view, record, &facts.author).map(|user| user.name.clone());
+    let resource = facts.resource.and_then(|it| with_name(view, &it.target)).map(|(_, name)| name);
+    (actor.unwrap_or_default(), resource.unwrap_or_default())
+}
+
+fn renamed_actor(view: &State, record: &AuditRecord, author: &AuditAuthor) -> Option<String> {
+    let user = acting_user(view, record, author).filter(|_| *author == AuditAuthor::Session)?;
+    // A sign-in link has a name of its own, and the entry names the user at its end.
+    let is_named = |name: &String| {
+        let by = &record.by;
+        by == name || by.starts_with(&format!("{name} (")) || by.ends_with(&format!(" user {name})"))
+    };
+    (!is_named(&user.name) && !is_named(&user.email)).then(|| redact::text(&user.name).into_owned())
 }
 
 /// Returns a target and its current name, if it is an existing user or node.

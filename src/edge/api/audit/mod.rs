@@ -130,12 +130,16 @@ impl Filter {
     fn matches(&self, view: &State, record: &AuditRecord) -> bool {
         let has = |field: &str, text: &str| text.is_empty() || field.to_lowercase().contains(text);
         let AuditRecord { by, from, action, subject, detail, .. } = record;
-        has(by, &self.by)
-            && has(from, &self.from)
+        // A renamed user or node is also found by its current name.
+        let current = std::cell::LazyCell::new(|| entry::current_names(view, record));
+        has(from, &self.from)
             && has(action, &self.action)
-            && has(subject, &self.subject)
+            && (has(by, &self.by) || has(&current.0, &self.by))
+            && (has(subject, &self.subject) || has(&current.1, &self.subject))
             && self.resource.as_ref().is_none_or(|resource| resource.matches(view, record))
-            && [by, from, action, subject, detail].into_iter().any(|field| has(field, &self.text))
+            && ([by, from, action, subject, detail].into_iter().any(|field| has(field, &self.text))
+                || has(&current.0, &self.text)
+                || has(&current.1, &self.text))
     }
 }
 

@@ -68,6 +68,12 @@ impl Principal {
 
     pub fn with_session(view: &State, session: &ConsoleSession, authority: &Authority) -> Self {
         let ConsoleSession { id, owner, issuer, .. } = session;
+        // The session stores the name from the time of the sign-in, or an email address, which a rename keeps.
+        let renamed = match &authority.root {
+            Root::User(user) if issuer.is_none() && !owner.contains('@') => view.user(*user),
+            _ => None,
+        };
+        let owner = renamed.map(|user| &user.name).filter(|name| !name.is_empty()).unwrap_or(owner);
         // The creator of a link chooses its owner, so the log also names the credential behind it.
         let source = match &authority.root {
             Root::ApiKey(key) => view.api_key(*key).map(|key| format!("API key {}", key.prefix)),

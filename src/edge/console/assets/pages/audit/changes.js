@@ -12,6 +12,8 @@ import { wordingOf } from "./sentence.js";
 const VERBATIM = ["addresses", "dns", "policy", "settings"];
 
 const LABELS = new Map([
+  ["hasAuthenticator", "Authenticator app"],
+  ["hasPassword", "Password"],
   ["idTokenKey", "ID token key"],
   ["ipv4", "IPv4"],
   ["ipv6", "IPv6"],
@@ -26,6 +28,9 @@ const REFERENCES = new Map([
   ["node", "node"],
   ["user", "user"],
 ]);
+
+/** The fields that are true if a thing exists. Their labels name that thing. */
+const POSSESSION = /^has[A-Z]/;
 
 const TIMES = ["endDate", "expiry", "revoked"];
 
@@ -63,7 +68,11 @@ export function notableChanges(record, focus) {
  * @param {AuditRecord} record
  */
 export const allChanges = ({ changes = [] }) =>
-  changes.filter(({ target, before, after }) => VERBATIM.includes(target) || !isBlank(before) || !isBlank(after));
+  changes.filter(({ target, field, before, after }) => {
+    if (VERBATIM.includes(target)) return true;
+    if (POSSESSION.test(field)) return Boolean(before || after);
+    return !isBlank(after) || (!isBlank(before) && before !== false);
+  });
 
 /**
  * @param {AuditRecord} record
@@ -97,6 +106,10 @@ function difference(record, change) {
   const { before, after } = change;
   const mark = (/** @type {"ins" | "del"} */ tag, /** @type {unknown} */ value) =>
     h(tag, { dir: "ltr" }, display(record, change, value));
+  if (!VERBATIM.includes(change.target) && typeof (after ?? before) === "boolean") {
+    if (POSSESSION.test(change.field)) return after ? "added" : "removed";
+    return after ? "yes" : before ? "no longer" : "no";
+  }
   const [old, current] = [before, after].map(itemsOf);
   if (old && current) {
     /** @type {(verb: string, tag: "ins" | "del", items: Set<string>, others: Set<string>) => Children[]} */

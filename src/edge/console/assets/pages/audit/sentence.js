@@ -35,7 +35,8 @@ export function auditSentence(record) {
   const parts = sentence.map((part) => {
     if (part.kind === "words") return part.text;
     if (part.kind === "subject") return subjectLink(record, part.text);
-    return part.kind === "actor" ? h("a", actor, part.text) : h("b", { dir: "ltr" }, valueLink(part));
+    if (part.kind !== "actor") return h("b", { dir: "ltr" }, valueLink(part));
+    return h("a", actor, record.renamedActor ? `${part.text} (now ${record.renamedActor})` : part.text);
   });
   return h("span", { class: "audit-sentence" }, parts);
 }
