@@ -85,3 +85,21 @@ async fn edit_and_delete_zoe(browser: &Chromium) {
     browser.press("Delete user").await;
     shows("This user does not exist").await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn revoked_invitation_can_be_sent_again() {
+    let cluster = Cluster::start(1).await;
+    for (address, role) in [("bob@example.com", "member"), ("carol@example.com", "admin")] {
+        cluster.cli(1, &format!("users invite {address} --email {address} --role {role}"));
+        cluster.cli(1, &format!("users uninvite {address}"));
+    }
+    let browser = signed_in(&cluster, 1, "admin").await;
+    open_page(&browser, "#/users").await;
+    browser.shows("Not signed up", PAGE_TIMEOUT).await;
+    browser.press("Invite many").await;
+    browser.fill("#field-emails", "bob@example.com, carol@example.com").await;
+    browser.click("dialog[open] button.main").await;
+    browser.shows("Invited 1 of 2", PAGE_TIMEOUT).await;
+    let open = cluster.cli(1, "users invites");
+    assert!(open.contains("bob@") && !open.contains("carol@"), "{open}");
+}

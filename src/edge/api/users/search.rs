@@ -65,6 +65,19 @@ struct UserSummary {
     needs_approval: bool,
     /// When the user will be disabled.
     ends_at: Option<String>,
+    status: UserStatus,
+}
+
+/// The status of a user. One who is `not-signed-up` has no account, provider login, open invitation or node.
+#[derive(JsonSchema, Serialize)]
+#[serde(rename_all = "kebab-case")]
+enum UserStatus {
+    NeedsApproval,
+    Disabled,
+    MustLogIn,
+    Invited,
+    NotSignedUp,
+    Active,
 }
 
 pub(super) async fn search(
@@ -94,15 +107,32 @@ pub(super) async fn search(
 
 fn summarize(view: &State, policy: &PolicyView, user: &User) -> UserSummary {
     let person = people::person(view, user.id);
+    let (access, nodes) = (roles::render(view, user), view.nodes_of_user(user.id).count());
+    let has_account = people::accounts::get(view, user.id).is_some();
+    let is_invited = people::invites::valid(view, view.clock()).any(|invite| invite.user == user.id);
+    let status = if person.needs_approval {
+        UserStatus::NeedsApproval
+    } else if user.is_disabled() {
+        UserStatus::Disabled
+    } else if access.login_deadline.is_some() {
+        UserStatus::MustLogIn
+    } else if is_invited {
+        UserStatus::Invited
+    } else if has_account || nodes > 0 || !user.provider_id.is_empty() {
+        UserStatus::Active
+    } else {
+        UserStatus::NotSignedUp
+    };
     UserSummary {
         groups: policy.groups_of(user).cloned().collect(),
-        has_account: people::accounts::get(view, user.id).is_some(),
-        is_invited: people::invites::valid(view, view.clock()).any(|invite| invite.user == user.id),
+        has_account,
+        is_invited,
         needs_approval: person.needs_approval,
         ends_at: person.end.map(|end| end.to_string()),
         user: render::user(user),
-        access: roles::render(view, user),
-        nodes: view.nodes_of_user(user.id).count(),
+        access,
+        nodes,
+        status,
     }
 }
 

@@ -40,7 +40,8 @@ export async function inviteMany() {
     for (const email of addresses) {
       if (!progress.isConnected) break;
       show(progress, `Inviting ${results.length + 1} of ${addresses.length}…`);
-      results.push({ email, ...(taken.has(email) ? { result: "Already a user", url: "" } : await invite(email)) });
+      const isRefused = taken.has(email) && !(await isUnusedMember(email));
+      results.push({ email, ...(isRefused ? { result: "Already a user", url: "" } : await invite(email)) });
     }
   });
   if (!results.length) return;
@@ -69,6 +70,16 @@ export async function inviteMany() {
     ],
     { wide: true },
   );
+}
+
+/**
+ * Returns true if an address belongs to a member who never signed up, such as one whose invitation was revoked.
+ * @param {string} address
+ */
+async function isUnusedMember(address) {
+  const { users } = await get(`/user/search?limit=1000&q=${encodeURIComponent(address)}`).catch(() => ({ users: [] }));
+  const same = users.filter(({ user }) => [user.name, user.email].some((label) => label.toLowerCase() === address));
+  return same.length > 0 && same.every(({ status, access }) => status === "not-signed-up" && access.role === "member");
 }
 
 /** @param {string} email */

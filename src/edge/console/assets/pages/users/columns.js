@@ -73,19 +73,27 @@ function roleAndGroups({ access: { role, groups: stored }, groups = stored }) {
 /** @param {string | null} lapse */
 const providerReason = (lapse) => (lapse ? lapse.charAt(0).toUpperCase() + lapse.slice(1) : "By the identity provider");
 
+/** @type {Record<UserSummary["status"], [import("../../ui/types").Kind, string]>} */
+const STATUSES = {
+  "needs-approval": ["warn", "Needs approval"],
+  disabled: ["bad", "Disabled"],
+  "must-log-in": ["warn", "Must log in again"],
+  invited: ["", "Invited"],
+  "not-signed-up": ["", "Not signed up"],
+  active: ["good", "Active"],
+};
+
 /** @param {UserSummary} row */
-export function status({ access, needsApproval, isInvited, endsAt }) {
-  if (needsApproval) return statusDot("warn", "Needs approval");
-  if (access.disabled)
-    return cell(statusDot("bad", "Disabled"), access.disabledByAdmin ? "By an admin" : providerReason(access.lapse));
+export function status({ status: name, access, endsAt }) {
+  // A replica of 0.5.0 doesn't report the status.
+  if (!STATUSES[name]) return statusDot("", access.disabled ? "Disabled" : "Enabled");
+  const dot = statusDot(...STATUSES[name]);
+  if (name === "needs-approval") return dot;
+  if (name === "disabled") return cell(dot, access.disabledByAdmin ? "By an admin" : providerReason(access.lapse));
   const refreshed = access.refreshedAt && h("div", {}, "Refreshed ", relativeTime(access.refreshedAt));
+  if (name === "must-log-in") return cell(dot, ["Deadline ", relativeTime(access.loginDeadline), refreshed]);
   const confirmed = access.confirmationDeadline && ["Confirmed until ", date(access.confirmationDeadline)];
-  if (!access.loginDeadline)
-    return cell(
-      isInvited ? statusDot("", "Invited") : statusDot("good", "Active"),
-      endsAt ? ["Until ", date(endsAt)] : refreshed || confirmed,
-    );
-  return cell(statusDot("warn", "Must log in again"), ["Deadline ", relativeTime(access.loginDeadline), refreshed]);
+  return cell(dot, endsAt ? ["Until ", date(endsAt)] : refreshed || confirmed);
 }
 
 /** @param {UserSummary} row */

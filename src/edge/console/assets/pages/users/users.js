@@ -26,7 +26,7 @@ const RELOAD_INTERVAL = 3000;
 
 const STATUSES = [
   { value: "", label: "Any status" },
-  { value: "active", label: "Active" },
+  { value: "active", label: "Enabled" },
   { value: "disabled", label: "Disabled" },
 ];
 
