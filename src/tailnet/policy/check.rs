@@ -262,6 +262,13 @@ fn check_rules_remain(policy: &Policy, document: &Document, state: &State) {
     }
 }
 
+impl super::PolicyView {
+    /// Returns false if the policy has no rules, or has one that lets everyone reach everything.
+    pub fn restricts_access(&self) -> bool {
+        !self.is_open() && !self.policy.rules.iter().flatten().any(Rule::allows_everything)
+    }
+}
+
 impl Rule {
     fn allows_everything(&self) -> bool {
         let mut destinations = self.access.iter().filter(|it| it.protocol.is_none()).flat_map(|it| &it.destinations);

@@ -181,6 +181,9 @@ pub struct ClusterAnswer {
     pub nodes_online: usize,
     /// Whether an access policy is set.
     pub has_policy: bool,
+    /// Whether the policy has rules, and none of them lets everyone reach everything.
+    #[serde(default)]
+    pub restricts_access: bool,
     /// The number of pending requests and locked-out nodes in the caller's inbox.
     pub inbox: usize,
     /// The number of logins, nodes and SSH sessions awaiting approval, regardless of the caller's role.
@@ -234,6 +237,7 @@ async fn status(
         nodes: view.node_count(),
         nodes_online: view.online_count(),
         has_policy: view.policy().is_some_and(|policy| !policy.text.trim().is_empty()),
+        restricts_access: options.policies.in_force(&view).restricts_access(),
         inbox: crate::inbox::pending_count(&view, &principal) + crate::people::access::pending_count(&view),
         pending: view.pending_logins(now).count()
             + view.pending_ssh_checks(now).count()

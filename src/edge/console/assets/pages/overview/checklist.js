@@ -84,7 +84,7 @@ function render(heading, all, status, refresh) {
 const small = { class: "small" };
 
 /** @param {ClusterStatus} status */
-function tailnetSteps({ nodes, has_policy: hasPolicy }) {
+function tailnetSteps({ nodes, restricts_access: isRestricted }) {
   return [
     {
       title: "First machine",
@@ -94,8 +94,8 @@ function tailnetSteps({ nodes, has_policy: hasPolicy }) {
     },
     {
       title: "Access policy",
-      text: "Without one, all machines can reach each other.",
-      isDone: hasPolicy,
+      text: isRestricted ? "Your rules limit what machines can reach." : "All machines can reach each other.",
+      isDone: isRestricted,
       action: linkButton("Add a rule", "#/policy", small),
     },
   ];
