@@ -4,7 +4,7 @@ use super::routes::partition;
 use crate::cli::relative_time;
 use crate::cli::table::Color;
 use jiff::Timestamp;
-use quorumscale_api::types::{Machine, Node, User};
+use quorumscale_api::types::{Machine, NoAccess, Node, User};
 
 /// Returns the details that can be derived from a node in Headscale's format.
 pub(super) fn without_details(node: Node) -> Machine {
@@ -19,8 +19,12 @@ pub(super) fn without_details(node: Node) -> Machine {
 }
 
 /// Returns the reason that a node has no access, or else whether it is connected.
-pub(super) fn status(machine: &Machine) -> (&'static str, Option<Color>) {
-    match &machine.node {
+pub(super) fn status(machine: &Machine) -> (String, Option<Color>) {
+    let (text, color) = match &machine.node {
+        Node { no_access: Some(NoAccess { reason, .. }), .. } => {
+            (reason.as_str(), Some(if reason == "needs-approval" { Color::Yellow } else { Color::Red }))
+        }
+        // A replica of 0.5.0 doesn't report the reason.
         Node { user: Some(User { disabled: true, .. }), .. } => ("user disabled", Some(Color::Red)),
         _ if machine.rejected => ("rejected", Some(Color::Red)),
         Node { awaits_approval: true, .. } => ("needs approval", Some(Color::Yellow)),
@@ -29,7 +33,8 @@ pub(super) fn status(machine: &Machine) -> (&'static str, Option<Color>) {
         Node { wireguard: true, .. } => ("wireguard", None),
         Node { online: true, .. } => ("online", Some(Color::Green)),
         _ => ("offline", None),
-    }
+    };
+    (text.replace('-', " "), color)
 }
 
 /// Returns a node's tags, or else its user.

@@ -50,14 +50,17 @@ fn is_disabled(node: &Node) -> bool {
     node.user.as_ref().is_some_and(|user| user.disabled)
 }
 
-fn connected(node: &Node) -> &'static str {
-    match node {
+fn connected(node: &Node) -> String {
+    let text = match node {
+        // The expiry has its own column.
+        Node { no_access: Some(it), .. } if it.reason != "expired" => it.reason.as_str(),
         _ if is_disabled(node) => "user disabled",
         Node { awaits_approval: true, .. } => "needs approval",
         Node { wireguard: true, .. } => "wireguard",
         Node { online: true, .. } => "online",
         _ => "offline",
-    }
+    };
+    text.replace('-', " ")
 }
 
 /// Returns the table of `nodes list-routes`.

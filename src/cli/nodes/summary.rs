@@ -60,7 +60,7 @@ fn row(machine: &Machine, now: Timestamp) -> Vec<Cell> {
             Some(_) => Cell::colored(format!("{version} (unsafe)"), Color::Red),
             None => cell(version, machine.update_available.then_some(Color::Yellow)),
         },
-        cell(status, status_color),
+        cell(&status, status_color),
         if node.online { "now".into() } else { relative_time::short(node.last_seen.as_deref(), now).into() },
         cell(&relative_time::short(node.expiry.as_deref(), now), machine.expiring.then_some(Color::Yellow)),
         routes(machine),

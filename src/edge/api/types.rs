@@ -22,7 +22,7 @@ pub use network::{
     Dns, DnsRecord, Nameserver, NetworkSetting, NetworkSettings, RelayRegion, Reservation, Reservations,
     SettingDifference,
 };
-pub use nodes::{Node, PendingAuth, PendingAuthList, REGISTER_METHODS, WireguardConfig};
+pub use nodes::{NoAccess, Node, PendingAuth, PendingAuthList, REGISTER_METHODS, WireguardConfig};
 pub use policy::{AccessChange, PolicyComparison, PolicyDiff, PolicyHistory, PolicyOfVersion, PolicyVersion};
 pub use quorumscale_admin::LocalSettings;
 pub use quorumscale_admin::error::ProblemDetail;

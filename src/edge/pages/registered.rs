@@ -3,7 +3,7 @@
 use super::Options;
 use super::home::approvals;
 use super::login::{now, program};
-use quorumscale_state::{Node, NodeAccess, NodeId};
+use quorumscale_state::{NoAccess, Node, NodeId};
 use quorumscale_web::page::Page;
 
 /// Returns the page for a node that a login has registered. `heading` is used if the node has access.
@@ -14,22 +14,20 @@ pub fn page(options: &Options, id: NodeId, heading: &str) -> Page {
         return titled("Node deleted").text("The machine was registered but has since been deleted.");
     };
     let name = &node.given_name;
-    match view.node_access(node, now(&view)) {
-        NodeAccess::Granted => titled(heading).text(&format!(
+    let Some(reason) = view.no_access(node, now(&view)) else {
+        return titled(heading).text(&format!(
             "The machine has joined the network as {name} and will connect automatically. You can close this page."
-        )),
-        NodeAccess::AwaitingApproval if node.rejected => titled("Machine rejected")
-            .text(&format!("An administrator rejected the machine {name}. Contact them if you need access.")),
-        NodeAccess::AwaitingApproval => awaiting_approval(options, node),
-        NodeAccess::Expired => titled("Login expired").text(&format!(
-            "The machine was registered as {name}, but has since logged out or expired. Run \"tailscale up\" on it to \
-             log in again."
-        )),
-        NodeAccess::UserDisabled => titled("Account disabled").text(&format!(
-            "The machine was registered as {name}, but cannot connect because its user is disabled. Ask an \
-             administrator to enable the user."
-        )),
-    }
+        ));
+    };
+    let heading = match reason {
+        NoAccess::NeedsApproval => return awaiting_approval(options, node),
+        NoAccess::Suspended => "Tailnet suspended",
+        NoAccess::UserDisabled => "Account disabled",
+        NoAccess::Rejected => "Machine rejected",
+        NoAccess::Expired => "Login expired",
+        NoAccess::LockedOut => "Waiting for a signature",
+    };
+    titled(heading).text(&reason.message(name))
 }
 
 fn awaiting_approval(options: &Options, node: &Node) -> Page {
@@ -45,5 +43,8 @@ fn awaiting_approval(options: &Options, node: &Node) -> Page {
     } else {
         page
     };
+    if options.cluster.view().is_locked_out(node.id) {
+        return page.note(&NoAccess::LockedOut.message(&node.given_name));
+    }
     page.note("Once the machine is approved, it connects automatically. You can close this page.")
 }

@@ -150,6 +150,6 @@ fn needs_leader(state: &State, changes: &[Change]) -> bool {
 
 /// Returns the tailnets in which a previous leader may have left work.
 fn unfinished(root: &State) -> Vec<TailnetId> {
-    let busy = root.all_hosted().filter(|state| state.has_background_work() || state.online_count() > 0);
+    let busy = root.all_hosted().filter(|state| state.has_background_work() || state.connected_count() > 0);
     busy.map(|state| state.tailnet_id()).collect()
 }

@@ -77,7 +77,7 @@ impl<'v> Inventory<'v> {
 
     fn is_online(&self, node: &Node) -> bool {
         let connected = self.connected.get_or_init(|| self.view.sessions().map(|session| session.node).collect());
-        !node.expired && connected.binary_search(&node.id).is_ok()
+        !node.expired && self.view.is_active() && connected.binary_search(&node.id).is_ok()
     }
 
     pub fn has_status(&self, node: &Node, status: MachineStatus) -> bool {

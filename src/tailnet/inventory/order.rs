@@ -97,7 +97,7 @@ impl<'v> Key<'v> {
             MachineSort::Os => Self::Text(Natural(&node.hostinfo.os)),
             MachineSort::Version => Self::Version(node.hostinfo.ipn_version.parse().ok()),
             MachineSort::LastSeen if inventory.is_online(node) => Self::Latest,
-            MachineSort::LastSeen => Self::Time(node.last_seen),
+            MachineSort::LastSeen => Self::Time(inventory.view.last_seen(node)),
             MachineSort::Expiry if node.expiry.is_none() => Self::Latest,
             MachineSort::Expiry => Self::Time(node.expiry),
         }

@@ -122,7 +122,7 @@ pub use login::{
     LOGINS_BOUND, LOGINS_PER_SOURCE_BOUND, LONGEST_LOGIN, LoginDecision, MAX_LOGINS, MAX_LOGINS_PER_SOURCE,
     PendingLogin, TakeoverPermit,
 };
-pub use node::access::{Authorized, Denied, NodeAccess};
+pub use node::access::{Authorized, Denied, NoAccess, NodeAccess};
 pub use node::approval::Unapproved;
 pub use node::fixed_addresses::Reservation;
 pub use node::owner::{Owner, Tag, TagError};

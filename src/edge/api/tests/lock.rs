@@ -129,3 +129,17 @@ async fn preview_warns_about_the_last_signing_node() {
     }
     assert!(!preview("node:2").await.contains("sign"));
 }
+
+#[tokio::test]
+async fn online_node_has_no_access_until_it_is_signed() {
+    let (world, laptop, web) = locked().await;
+    world.come_online(WEB, &[]).await;
+    let node = get(&world, "/node/2").await["node"].take();
+    assert_eq!(json!([node["online"], node["noAccess"]["reason"]]), json!([true, "locked-out"]));
+    assert!(world.cluster.view().authorized(WEB).is_none());
+
+    let signature = laptop.sign_node(node_key(&world, WEB), Some(web.key()));
+    edit(&world, LockEdit::Sign { node: LAPTOP, signature }).await;
+    assert_eq!(get(&world, "/node/2").await["node"]["noAccess"], Value::Null);
+    assert!(world.cluster.view().authorized(WEB).is_some());
+}

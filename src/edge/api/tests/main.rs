@@ -43,6 +43,7 @@ mod services;
 mod setting_rules;
 mod settings;
 mod shared_rules;
+mod statuses;
 mod tailnet_keys;
 mod tailnets;
 mod token_limits;

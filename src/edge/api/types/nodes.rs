@@ -56,6 +56,9 @@ pub struct Node {
     pub machine_key: String,
     /// The host name that the node reports.
     pub name: String,
+    /// The reason that the node cannot use the tailnet, even if it is online. Absent if it can.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub no_access: Option<NoAccess>,
     pub node_key: String,
     pub online: bool,
     pub pre_auth_key: Option<PreAuthKey>,
@@ -68,6 +71,16 @@ pub struct Node {
     /// Whether it is a plain WireGuard peer, which is never shown as online. Absent if false.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub wireguard: bool,
+}
+
+/// The reason that a node cannot use the tailnet.
+#[derive(Clone, Debug, Default, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+#[serde(default)]
+pub struct NoAccess {
+    /// A sentence with the cause and the next step. Its text can change between releases.
+    pub message: String,
+    /// `suspended`, `user-disabled`, `rejected`, `needs-approval`, `expired` or `locked-out`, whichever applies first.
+    pub reason: String,
 }
 
 /// A plain WireGuard peer, with the configuration that it needs to accept clients.

@@ -166,7 +166,7 @@ impl<'v> Renderer<'v> {
             is_external: false,
             connected_to_control: is_online,
             multiple_connections: self.view.has_multiple_connections(node.id),
-            last_seen: node.last_seen.filter(|_| !is_online).map(timestamp),
+            last_seen: self.view.last_seen(node).filter(|_| !is_online).map(timestamp),
             blocks_incoming_connections: host["ShieldsUp"] == true,
             machine_key: node.machine_key.to_string(),
             node_key: node.node_key.to_string(),

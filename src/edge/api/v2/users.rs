@@ -76,7 +76,7 @@ struct Account {
 impl Account {
     fn of(view: &View, user: &User, now: Time) -> Self {
         let nodes: Vec<_> = view.nodes_of_user(user.id).collect();
-        let last_seen = nodes.iter().filter_map(|node| node.last_seen).max();
+        let last_seen = nodes.iter().filter_map(|node| view.last_seen(node)).max();
         let display_name = if user.display_name.is_empty() { &user.name } else { &user.display_name };
         let currently_connected = nodes.iter().any(|node| view.is_shown_online(node));
         let is_idle = !currently_connected && now.since(last_seen.unwrap_or(user.created)) > IDLE_AFTER;

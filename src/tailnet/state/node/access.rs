@@ -74,7 +74,45 @@ pub enum Denied {
     LockedOut,
 }
 
+/// The reason that a node has no access, in the detail that pages, the console and the CLI report.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::IntoStaticStr)]
+#[strum(serialize_all = "kebab-case")]
+pub enum NoAccess {
+    Suspended,
+    UserDisabled,
+    Rejected,
+    NeedsApproval,
+    Expired,
+    LockedOut,
+}
+
+impl NoAccess {
+    /// Returns a sentence with the cause and the next step.
+    pub fn message(self, name: &str) -> String {
+        match self {
+            Self::Suspended => format!("{name} cannot connect until a cluster operator resumes the tailnet."),
+            Self::UserDisabled => format!("{name} cannot connect until an admin enables its user."),
+            Self::Rejected => format!("An admin rejected {name}. Contact them if it needs access."),
+            Self::NeedsApproval => format!("{name} cannot connect until an admin approves it."),
+            Self::Expired => format!("{name} has logged out or expired. Run \"tailscale up\" on it to log in again."),
+            Self::LockedOut => format!("{name} is locked out by tailnet lock until an admin signs it."),
+        }
+    }
+}
+
 impl State {
+    /// Returns the reason that a node fails [`Self::authorize`], if it does.
+    pub fn no_access(&self, node: &Node, now: Time) -> Option<NoAccess> {
+        Some(match self.authorize(node, now).err()? {
+            _ if !self.is_active() => NoAccess::Suspended,
+            Denied::UserDisabled => NoAccess::UserDisabled,
+            Denied::AwaitingApproval if node.rejected => NoAccess::Rejected,
+            Denied::AwaitingApproval => NoAccess::NeedsApproval,
+            Denied::Expired => NoAccess::Expired,
+            Denied::LockedOut => NoAccess::LockedOut,
+        })
+    }
+
     /// Checks that a node has access at `now`, and is signed if tailnet lock is on.
     pub fn authorize<'n>(&self, node: &'n Node, now: Time) -> Result<Authorized<'n>, Denied> {
         match self.node_access(node, now) {

@@ -5,7 +5,7 @@ use crate::apply::Transaction;
 use crate::table::{DuplicateSessions, Nodes, Sessions};
 #[allow(clippy::disallowed_types, reason = "implements tailnets")]
 use crate::tailnets::AcrossTailnets;
-use crate::{ClientReport, Done, Node, NodeId, NodeUpdate, Outcome, Refused, ReplicaId, Standing, State, login};
+use crate::{ClientReport, Done, Node, NodeId, NodeUpdate, Outcome, Refused, ReplicaId, Standing, State, Time, login};
 use quorumscale_tailcfg::Hostinfo;
 use serde::{Deserialize, Serialize};
 use std::ops::RangeInclusive;
@@ -25,6 +25,11 @@ impl State {
     /// Returns how many nodes are [shown online](Self::is_shown_online). Scans the sessions without reading node
     /// records.
     pub fn online_count(&self) -> usize {
+        if self.is_active() { self.connected_count() } else { 0 }
+    }
+
+    /// Like [`Self::online_count`], but also counts in a suspended tailnet, whose clients keep their sessions.
+    pub fn connected_count(&self) -> usize {
         let mut previous = None;
         let nodes = self.sessions().map(|session| session.node).filter(|node| previous.replace(*node) != Some(*node));
         nodes.filter(|node| !self.indexes.expired_node.contains(node)).count()
@@ -35,10 +40,21 @@ impl State {
         self.sessions_of(node).next().is_some()
     }
 
-    /// Returns true if peers see the node as online: it has a session and its key has not expired. An expired node's
-    /// client stays connected but is unreachable.
+    /// Returns true if peers see the node as online: it has a session, its key has not expired, and its tailnet is not
+    /// suspended. In those cases, the client stays connected but is unreachable.
     pub fn is_shown_online(&self, node: &Node) -> bool {
-        !node.expired && self.is_online(node.id)
+        !node.expired && self.is_active() && self.is_online(node.id)
+    }
+
+    /// Returns when a node was last seen. The stored time is that of its last disconnection, which is too early for a
+    /// node that is shown as offline although it still has a session.
+    pub fn last_seen(&self, node: &Node) -> Option<Time> {
+        if !node.expired && self.is_active() {
+            return node.last_seen;
+        }
+        let opened = self.tables.sessions.range(session_range(node.id)).map(|(_, time)| Time::clone(time)).max();
+        let online_until = if node.expired { node.expiry } else { Some(self.clock()) };
+        node.last_seen.max(opened).max(opened.and(online_until))
     }
 
     /// Returns all open sessions, sorted by node.

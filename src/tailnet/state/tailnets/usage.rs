@@ -75,7 +75,8 @@ impl UsageRecord {
     /// Returns a record with a tailnet's current size.
     pub fn current(root: &State, id: TailnetId, usage: Usage) -> Option<Self> {
         let (state, stored_bytes) = (root.hosted(id)?, root.counted_bytes(id));
-        Some(Self { usage, nodes: state.node_count() as u64, nodes_online: state.online_count() as u64, stored_bytes })
+        let online = if root.has_current_rules() { state.online_count() } else { state.connected_count() };
+        Some(Self { usage, nodes: state.node_count() as u64, nodes_online: online as u64, stored_bytes })
     }
 
     pub fn add(&mut self, other: &Self) {

@@ -222,10 +222,15 @@ async fn suspension_and_deletion_end_access() {
     let has_access = || {
         acme.world.cluster.view().node(node).is_some_and(|it| acme.world.cluster.view().authorize_applied(it).is_ok())
     };
-    host.root.ok("PATCH", "/tailnets/acme", json!({"isSuspended": true})).await;
+    let node_key = acme.world.cluster.view().node(node).unwrap().node_key;
+    let update = NodeUpdate { node, node_key, cap_ver: CapVer::MIN, disco_key: None, endpoints: None, hostinfo: None };
+    let session = SessionId { node, replica: ReplicaId(1), incarnation: 7, number: 1 };
+    host.root.cluster.write(Command::ReplicaUp(replica(1, 7))).await.unwrap();
+    acme.world.cluster.write(Command::Report(vec![ClientReport::Open { session, update }])).await.unwrap();
+    assert_eq!(host.root.ok("PATCH", "/tailnets/acme", json!({"isSuspended": true})).await["nodesOnline"], 0);
     acme.refuses("GET", "/user", Value::Null, "suspended").await;
     assert!(!has_access());
-    host.root.ok("PATCH", "/tailnets/acme", json!({"isSuspended": false})).await;
+    assert_eq!(host.root.ok("PATCH", "/tailnets/acme", json!({"isSuspended": false})).await["nodesOnline"], 1);
     assert!(has_access());
 
     host.root.ok("DELETE", "/tailnets/acme", Value::Null).await;

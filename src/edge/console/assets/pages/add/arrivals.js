@@ -21,11 +21,11 @@ export function arrivals(app) {
     const known = (newestAtStart ??= Number(machines[0]?.id ?? 0));
     const joined = machines
       .filter(({ id }) => Number(id) > known)
-      .map(({ id, givenName: name, online, awaitsApproval }) => ({
+      .map(({ id, givenName: name, online, awaitsApproval, noAccess }) => ({
         href: `#/machines/${id}`,
         name,
-        state: awaitsApproval ? "Needs an admin's approval" : online ? "Connected" : "Joined, but not connected",
-        isReady: online && !awaitsApproval,
+        state: noAccess?.message ?? (online && !awaitsApproval ? "Connected" : "Joined, but not connected"),
+        isReady: online && !awaitsApproval && !noAccess,
       }));
     return [...(app.canWrite ? await pendingLogins() : []), ...joined];
   };

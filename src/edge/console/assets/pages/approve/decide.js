@@ -64,8 +64,9 @@ async function approveLogin(item, auth) {
 }
 
 /** @param {Machine} node */
-export function joinedText({ givenName, tags, user, ipAddresses }) {
-  return `${givenName} has joined as ${tags.join(", ") || user?.name}, with the address ${ipAddresses[0]}.`;
+export function joinedText({ givenName, tags, user, ipAddresses, noAccess }) {
+  const joined = `${givenName} has joined as ${tags.join(", ") || user?.name}, with the address ${ipAddresses[0]}.`;
+  return noAccess ? `${joined} ${noAccess.message}` : joined;
 }
 
 /**

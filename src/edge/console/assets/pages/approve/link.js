@@ -140,12 +140,8 @@ function outcome({ auth, status, node, superseded }) {
     return callout("info", `${noun} rejected`, `${name} did not get access. It can send a new request.`);
   if (!node) return callout("good", `${noun} approved`, "You can close this page.");
   return [
-    node.awaitsApproval
-      ? callout(
-          "warn",
-          "Needs device approval",
-          `${node.givenName} has logged in, and connects once an admin approves it.`,
-        )
+    node.noAccess || node.awaitsApproval
+      ? callout("warn", "This machine has no access", node.noAccess?.message ?? "It needs device approval.")
       : callout("good", "Login approved", joinedText(node)),
     node.availableRoutes.some((route) => !node.approvedRoutes.includes(route)) &&
       callout(
