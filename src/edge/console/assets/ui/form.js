@@ -7,6 +7,7 @@ import { h, uniqueId } from "./dom.js";
 import { errorText } from "./format.js";
 import { help } from "./layout.js";
 import { tagPicker } from "./tags.js";
+import { notify } from "./toast.js";
 
 /** The user declined a later step. This has no message, so the form stays open without an error. */
 export class Canceled extends Error {}
@@ -23,10 +24,11 @@ export class Canceled extends Error {}
  * @param {Fields} fields
  * @param {string} action
  * @param {(values: Record<string, string>) => unknown} submit
- * @param {{ description?: Children, danger?: boolean, wide?: boolean }} [options]
+ * @param {{ description?: Children, danger?: boolean, wide?: boolean, needsEdit?: boolean }} [options]
  */
-export function form(title, fields, action, submit, { description, danger, wide } = {}) {
+export function form(title, fields, action, submit, { description, danger, wide, needsEdit } = {}) {
   const group = fieldGroup(fields);
+  const initial = JSON.stringify(group.values());
   const problem = h("p", { class: "problem", role: "alert" });
   const send = markAsWrite(h("button", { type: "submit", class: danger ? "main danger" : "main" }, action));
   // Otherwise a link in the description would get the focus.
@@ -47,6 +49,11 @@ export function form(title, fields, action, submit, { description, danger, wide 
     element.addEventListener("submit", (event) => {
       event.preventDefault();
       problem.textContent = "";
+      if (needsEdit && JSON.stringify(group.values()) === initial) {
+        close();
+        notify("Nothing was changed.");
+        return;
+      }
       whileBusy(send, async () => {
         const values = group.values();
         for (const spec of fields) if (spec && values[spec.name]) await spec.prepare?.(values[spec.name] ?? "");
@@ -60,6 +67,14 @@ export function form(title, fields, action, submit, { description, danger, wide 
   };
   return dialog(title, content, { wide });
 }
+
+/**
+ * Like `form`, for fields that show stored values. Without an edit, it closes as if it had been canceled: fields round
+ * and reformat what they show, and saving a default or derived value would pin it.
+ * @type {typeof form}
+ */
+export const editForm = (title, fields, action, submit, options) =>
+  form(title, fields, action, submit, { ...options, needsEdit: true });
 
 /**
  * Renders fields, and shows only those that apply to the current values.

@@ -7,7 +7,7 @@ import { button, writeButton } from "../../ui/buttons.js";
 import { copyable } from "../../ui/copy.js";
 import { confirm, dialog } from "../../ui/dialog.js";
 import { h } from "../../ui/dom.js";
-import { form } from "../../ui/form.js";
+import { editForm, form } from "../../ui/form.js";
 import { callout, section } from "../../ui/layout.js";
 import { menu } from "../../ui/menu.js";
 import { cell, pagedTable } from "../../ui/table.js";
@@ -62,7 +62,7 @@ async function edit(current) {
       hint: "The first serves the domain. The others take over if it fails.",
     },
   ];
-  const saved = await form(
+  const saved = await (current ? editForm : form)(
     current ? `Edit ${current.domain}` : "Add a domain",
     fields,
     "Save",

@@ -5,7 +5,7 @@ import { badge } from "../../ui/badges.js";
 import { writeButton } from "../../ui/buttons.js";
 import { confirm } from "../../ui/dialog.js";
 import { h } from "../../ui/dom.js";
-import { form } from "../../ui/form.js";
+import { editForm, form } from "../../ui/form.js";
 import { relativeTime } from "../../ui/format.js";
 import { section } from "../../ui/layout.js";
 import { menu } from "../../ui/menu.js";
@@ -74,7 +74,7 @@ function path(node, name) {
  */
 function edit(node, old, refresh) {
   const nameField = { name: "name", label: "Name", value: PREFIX, hint: "For example, custom:oncall.", required: true };
-  return form(
+  return (old ? editForm : form)(
     old ? `Edit ${old.name} on ${node.givenName}` : `Add an attribute to ${node.givenName}`,
     [
       ...(old ? [] : [nameField]),

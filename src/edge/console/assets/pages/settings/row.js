@@ -87,6 +87,12 @@ export function settingRow(definition, { replicas, unset, generate }) {
     update,
     value: control.read,
     shown: () => shown,
+    /** @param {import("./drafts.js").Draft} draft */
+    restore(draft) {
+      control.write({ ...setting, value: /** @type {Setting["value"]} */ (draft.value) });
+      if (isEdited()) shown = draft.shown;
+      element.dispatchEvent(new Event("input", { bubbles: true }));
+    },
     hasValue: () => Boolean(setting.value),
   };
 }

@@ -10,6 +10,7 @@ import { h, show } from "../../ui/dom.js";
 import { callout, emptyState, pageHeader, tabStrip } from "../../ui/layout.js";
 import { notify } from "../../ui/toast.js";
 import { cleanupPreview } from "./cleanup.js";
+import { keepDrafts } from "./drafts.js";
 import { sectionTitle } from "./labels.js";
 import { SettingsSection } from "./section.js";
 import { providerActions } from "./provider.js";
@@ -75,6 +76,7 @@ export async function settingsView(app, page, target = "") {
     update(settings);
   };
   render(initial);
+  keepDrafts(app, page, rows);
   app.onLeave(
     onChange((change) => {
       if (change.kinds.includes("settings")) get("/settings").then(render, () => {});

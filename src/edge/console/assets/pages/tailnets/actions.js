@@ -6,7 +6,7 @@ import { href } from "../../core/url.js";
 import { loadCluster } from "../../shell/tailnet.js";
 import { linkButton } from "../../ui/buttons.js";
 import { confirm } from "../../ui/dialog.js";
-import { form } from "../../ui/form.js";
+import { editForm, form } from "../../ui/form.js";
 import { count } from "../../ui/format.js";
 import { menu } from "../../ui/menu.js";
 import { notify } from "../../ui/toast.js";
@@ -88,7 +88,7 @@ function rename(tailnet) {
   /** @param {Record<string, string>} values */
   const save = ({ name }) => update(tailnet, { name }, `Renamed ${tailnet.name} to ${name}.`);
   const description = `Its machines keep their names in ${tailnet.domain}. Update any scripts that use the old name.`;
-  return form(`Rename ${tailnet.name}`, [{ ...NAME, value: tailnet.name }], "Rename", save, { description });
+  return editForm(`Rename ${tailnet.name}`, [{ ...NAME, value: tailnet.name }], "Rename", save, { description });
 }
 
 /** @param {Tailnet} tailnet */
@@ -110,7 +110,7 @@ function editQuotas(tailnet) {
     return update(tailnet, { quotas }, `Saved the quotas of ${tailnet.name}.`);
   };
   const description = "Each replica applies the rates to its own work.";
-  return form(`Quotas of ${tailnet.name}`, fields, "Save", save, { description });
+  return editForm(`Quotas of ${tailnet.name}`, fields, "Save", save, { description });
 }
 
 /** @param {Tailnet} tailnet */

@@ -2,7 +2,7 @@
 
 import { get, request } from "../../core/api.js";
 import { confirm } from "../../ui/dialog.js";
-import { form } from "../../ui/form.js";
+import { editForm, form } from "../../ui/form.js";
 import { count } from "../../ui/format.js";
 import { notify } from "../../ui/toast.js";
 import { consequences, notifyDeleted } from "../trash/undo.js";
@@ -43,7 +43,7 @@ export function editRole(user, role) {
     hint,
     manual: "guides/oidc#assign-roles",
   };
-  return form(`Edit the role of ${user.name}`, [field], "Save", async (values) => {
+  return editForm(`Edit the role of ${user.name}`, [field], "Save", async (values) => {
     await request("PUT", `/roles/${user.id}`, values);
     notify(`Saved the role of ${user.name}.`);
   });
@@ -62,7 +62,7 @@ export async function renameUser(user) {
       hint: `The policy names ${user.name}. Its rules keep applying to them either way.`,
     },
   ];
-  await form(`Rename ${user.name}`, fields, "Rename", async ({ name = "", policy = "false" }) => {
+  await editForm(`Rename ${user.name}`, fields, "Rename", async ({ name = "", policy = "false" }) => {
     const { warnings } = await request(
       "POST",
       `/user/${user.id}/rename/${encodeURIComponent(name)}?updatePolicy=${policy}`,

@@ -3,7 +3,7 @@
 import { get, request } from "../../core/api.js";
 import { copyable } from "../../ui/copy.js";
 import { h } from "../../ui/dom.js";
-import { form } from "../../ui/form.js";
+import { editForm, form } from "../../ui/form.js";
 import { count } from "../../ui/format.js";
 import { callout } from "../../ui/layout.js";
 import { notify } from "../../ui/toast.js";
@@ -112,7 +112,7 @@ export function setEndDate(user, current) {
     value,
     hint: "The user is disabled when this day begins. Leave it empty for no end date.",
   };
-  return form(`End date of ${user.name}`, [field], "Save", ({ day }) =>
+  return editForm(`End date of ${user.name}`, [field], "Save", ({ day }) =>
     request("PUT", `/user/${user.id}/end-date`, { end: day ? new Date(`${day}T00:00`).toISOString() : "never" }),
   );
 }
