@@ -13,6 +13,7 @@ pub(super) const EXAMPLES: &[&str] = &[
     "webhooks create --url https://hooks.example.com/tailnet --events nodeCreated,policyUpdate",
     "webhooks create --url https://hooks.example.com/chat --provider slack --events nodeNeedsApproval",
     "webhooks update -i 1 --events categoryTailnetManagement",
+    "webhooks update -i 1 --url https://hooks.example.com/events",
     "webhooks test -i 1",
     "webhooks deliveries -i 1",
     "webhooks rotate -i 1",
@@ -35,7 +36,7 @@ enum Command {
     /// Prints the secret that signs the webhook's requests. The secret is shown only once.
     #[command(visible_aliases = ["c", "new"])]
     Create(Create),
-    /// Replace a webhook's subscriptions
+    /// Replace a webhook's URL or subscriptions
     Update(Update),
     /// Send a test event
     ///
@@ -69,8 +70,12 @@ struct Create {
 struct Update {
     #[command(flatten)]
     webhook: Selector,
-    #[command(flatten)]
-    subscriptions: Subscriptions,
+    /// URL that receives the events, including those that are still undelivered
+    #[arg(long, value_name = "string")]
+    url: Option<String>,
+    /// Comma-separated events or categories, as for "webhooks create"
+    #[arg(short, long, value_name = "strings", value_delimiter = ',', required_unless_present = "url")]
+    events: Option<Vec<String>>,
 }
 
 #[derive(Debug, Args)]
@@ -101,8 +106,10 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
             let webhook = client.send("creating webhook", V2::createWebhook.at([&CURRENT_TAILNET]), &body).await?;
             show_change(context, "created", &webhook)
         }
-        Command::Update(Update { webhook, subscriptions }) => {
-            let body = json!({"subscriptions": subscriptions.events});
+        Command::Update(Update { webhook, url, events }) => {
+            // A server of the previous release refuses the URL's field even if it is null.
+            let fields = [("endpointUrl", json!(url)), ("subscriptions", json!(events))];
+            let body: Value = fields.into_iter().filter(|(_, value)| !value.is_null()).collect();
             let webhook = client.send("updating webhook", V2::updateWebhook.at([&webhook.id]), &body).await?;
             show_change(context, "updated", &webhook)
         }

@@ -245,7 +245,7 @@ async fn console_manages_webhooks() {
     capture(&browser, "webhook-deliveries").await;
     browser.press("Close").await;
 
-    choose("Edit events").await;
+    choose("Edit").await;
     browser.click("#field-on-userCreated").await;
     capture(&browser, "webhook-events").await;
     browser.press("Save").await;

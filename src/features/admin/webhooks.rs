@@ -15,15 +15,10 @@ pub async fn create(
     provider: WebhookProvider,
     subscriptions: Vec<WebhookSubscription>,
 ) -> Result<Webhook, OperationError> {
-    let url = options.outbound.check_url(endpoint_url);
-    let url = url.map_err(|error| OperationError::bad_request("invalid endpoint URL").because(error))?;
+    let url = seal(options, endpoint_url)?;
     let view = options.cluster.linearizable().await?;
-    let authority = url.authority().map_or("", |authority| authority.as_str());
     let edit = WebhookEdit::Create {
-        url: WebhookUrl {
-            origin: format!("{}://{authority}", url.scheme_str().unwrap_or_default()),
-            sealed: secrets::seal_url(&options.cluster, endpoint_url).ok_or_else(keys_unavailable)?,
-        },
+        url,
         url_digest: secrets::url_digest(&options.cluster, endpoint_url),
         provider,
         subscriptions,
@@ -32,13 +27,36 @@ pub async fn create(
     write_record(options, ctx, "creating webhook", edit).await
 }
 
-pub async fn subscribe(
+/// Replaces the URL, the subscriptions or both.
+pub async fn update(
     options: &Options,
     ctx: WriteContext,
     id: u64,
-    subscriptions: Vec<WebhookSubscription>,
+    endpoint_url: Option<&str>,
+    subscriptions: Option<Vec<WebhookSubscription>>,
 ) -> Result<Webhook, OperationError> {
-    write_record(options, ctx, "updating webhook", WebhookEdit::Subscribe { id, subscriptions }).await
+    let current = options.cluster.linearizable().await?.webhook(id).cloned();
+    // The encrypted URL differs every time, so the state machine cannot detect that it is unchanged.
+    let current_url = current.as_ref().and_then(|webhook| secrets::url(&options.cluster, webhook));
+    let new_url = endpoint_url.filter(|url| current_url.as_ref().is_none_or(|current| current.as_str() != *url));
+    let edit = match (new_url, subscriptions, current) {
+        (Some(url), subscriptions, _) => WebhookEdit::SetUrl { id, url: seal(options, url)?, subscriptions },
+        (None, Some(subscriptions), _) => WebhookEdit::Subscribe { id, subscriptions },
+        (None, None, Some(current)) if endpoint_url.is_some() => return Ok(Webhook::clone(&current)),
+        (None, None, _) => return Err(OperationError::bad_request("specify endpointUrl, subscriptions or both")),
+    };
+    write_record(options, ctx, "updating webhook", edit).await
+}
+
+/// Validates a URL, and encrypts all but its origin.
+fn seal(options: &Options, endpoint_url: &str) -> Result<WebhookUrl, OperationError> {
+    let url = options.outbound.check_url(endpoint_url);
+    let url = url.map_err(|error| OperationError::bad_request("invalid endpoint URL").because(error))?;
+    let authority = url.authority().map_or("", |authority| authority.as_str());
+    Ok(WebhookUrl {
+        origin: format!("{}://{authority}", url.scheme_str().unwrap_or_default()),
+        sealed: secrets::seal_url(&options.cluster, endpoint_url).ok_or_else(keys_unavailable)?,
+    })
 }
 
 pub async fn rotate_secret(options: &Options, ctx: WriteContext, id: u64) -> Result<Webhook, OperationError> {

@@ -42,11 +42,11 @@ pub(crate) struct Sender {
 /// can't be used to read internal services.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum DeliveryError {
-    #[error("the endpoint's URL cannot be decrypted: delete the webhook and create it again")]
+    #[error("the endpoint's URL cannot be decrypted: set it again")]
     UnreadableUrl,
     #[error(transparent)]
     Request(#[from] RequestError),
-    #[error("the receiver returned {0}, but redirects are not followed: create a webhook with the final URL")]
+    #[error("the receiver returned {0}, but redirects are not followed: change the webhook's URL to the final one")]
     Redirect(StatusCode),
     /// Includes the delay from `Retry-After`.
     #[error("the receiver returned {0}")]

@@ -70,6 +70,13 @@ pub(super) fn proposals(state: &State) -> Vec<Proposal> {
             ..note.into()
         },
         Command::EditWebhooks { edit }.into(),
+        feature(Command::EditWebhooks {
+            edit: WebhookEdit::SetUrl {
+                id: 3,
+                url: WebhookUrl { origin: "https://example.net".into(), sealed: "sealed".into() },
+                subscriptions: None,
+            },
+        }),
         feature(Command::DelayWebhook { id: 3, seconds: 30 }),
         url("http://192.0.2.1:8080").into(),
         url("https://example.net").into(),

@@ -11,6 +11,28 @@ fn new_webhook() -> Value {
 }
 
 #[tokio::test]
+async fn new_url_keeps_the_subscriptions_and_the_queue() {
+    let client = Client::new().await;
+    let created = client.ok("POST", ALL, new_webhook()).await;
+    assert_eq!(client.call("POST", "/webhooks/1/test", &[], "").await.status, 202);
+    let change = json!({"endpointUrl": "https://example.com/n3w-t0ken"});
+    // The second request changes nothing, so it queues no webhookUpdated event.
+    for _ in 0..2 {
+        let updated = client.ok("PATCH", "/webhooks/1", change.clone()).await;
+        assert_eq!(updated["endpointUrl"], change["endpointUrl"]);
+        assert_eq!(updated["subscriptions"], created["subscriptions"]);
+        assert_eq!(updated["status"]["pendingEvents"], 2);
+    }
+    let view = client.world.cluster.view();
+    assert!(
+        !String::from_utf8(view.rows().flat_map(|row| row.value.unwrap()).collect()).unwrap().contains("n3w-t0ken")
+    );
+    for invalid in [json!({}), json!({"endpointUrl": "https://user:password@example.com"})] {
+        assert_eq!(client.error("PATCH", "/webhooks/1", &invalid.to_string()).await.0, 400, "{invalid}");
+    }
+}
+
+#[tokio::test]
 async fn webhook_round_trips() {
     let client = Client::new().await;
     let mut created = client.ok("POST", ALL, new_webhook()).await;
@@ -21,8 +43,8 @@ async fn webhook_round_trips() {
     assert_eq!(client.ok("GET", "/webhooks/1", Value::Null).await, created);
     assert_eq!(client.ok("GET", ALL, Value::Null).await, json!({"webhooks": [created]}));
 
-    let new_url = json!({"subscriptions": ["nodeDeleted"], "endpointUrl": "https://example.com"}).to_string();
-    assert_eq!(client.error("PATCH", "/webhooks/1", &new_url).await.0, 422);
+    let new_provider = json!({"subscriptions": ["nodeDeleted"], "providerType": "discord"}).to_string();
+    assert_eq!(client.error("PATCH", "/webhooks/1", &new_provider).await.0, 422);
     let updated = client.ok("PATCH", "/webhooks/1", json!({"subscriptions": ["nodeDeleted", "nodeDeleted"]})).await;
     assert_eq!((&updated["subscriptions"], updated.get("secret")), (&json!(["nodeDeleted"]), None));
     let rotated = client.ok("POST", "/webhooks/1/rotate", Value::Null).await["secret"].clone();

@@ -32,7 +32,7 @@ pub fn operations() -> Vec<Operation> {
         operation!(V2::createWebhook, post, ALL, "Creates a webhook endpoint and returns its secret", create)
             .audits(&["webhook.create"]),
         Operation::get(ONE, "getWebhook", "Shows a webhook endpoint", show),
-        operation!(V2::updateWebhook, patch, ONE, "Replaces a webhook endpoint's subscriptions", update)
+        operation!(V2::updateWebhook, patch, ONE, "Changes a webhook endpoint's URL or subscriptions", update)
             .audits(&["webhook.update"]),
         operation!(V2::deleteWebhook, delete, ONE, "Deletes a webhook endpoint and its undelivered events", destroy)
             .audits(&["webhook.delete"]),
@@ -67,9 +67,15 @@ struct NewWebhook {
 }
 
 #[derive(Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
 struct WebhookUpdate {
+    /// The new URL, which also receives the undelivered events. Not part of Tailscale's API.
+    #[serde(default)]
+    #[schemars(pattern(r"^https?://[^#]+$"), length(max = 2048))]
+    endpoint_url: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "subscriptions_schema")]
-    subscriptions: Vec<String>,
+    subscriptions: Option<Vec<String>>,
 }
 
 fn subscriptions_schema(_: &mut SchemaGenerator) -> Schema {
@@ -134,8 +140,8 @@ async fn update(
     Path(id): Path<String>,
     Body(request): Body<WebhookUpdate>,
 ) -> Result<Json<Webhook>, OperationError> {
-    let record =
-        webhooks::subscribe(&options, ctx, parse_id(&id)?, parse_subscriptions(request.subscriptions)?).await?;
+    let (id, subscriptions) = (parse_id(&id)?, request.subscriptions.map(parse_subscriptions).transpose()?);
+    let record = webhooks::update(&options, ctx, id, request.endpoint_url.as_deref(), subscriptions).await?;
     render(&options, &principal, &options.cluster.view(), &record).map(Json)
 }
 

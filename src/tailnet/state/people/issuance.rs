@@ -97,7 +97,7 @@ credentials! {
             || !new.settings.scopes.is_subset(&old.settings.scopes)
             || !new.settings.tags.is_subset(&old.settings.tags)
     };
-    Webhooks: Webhook, |old, new| old.secret_salt != new.secret_salt;
+    Webhooks: Webhook, |old, new| old.secret_salt != new.secret_salt || old.url != new.url;
     // A new token replaces the whole issuance.
     Directories: ScimToken, never;
     UserInvites: Invitation, never;

@@ -39,6 +39,11 @@ pub(crate) fn edit(txn: &mut Transaction, edit: &WebhookEdit) -> Outcome {
             }
             update(txn, Webhook { subscriptions: subscriptions.clone(), ..webhook })
         }
+        WebhookEdit::SetUrl { id, url, subscriptions } => {
+            let webhook = find(txn, *id)?;
+            let subscriptions = subscriptions.as_ref().unwrap_or(&webhook.subscriptions).clone();
+            update(txn, Webhook { url: url.clone(), subscriptions, ..webhook })
+        }
         WebhookEdit::RotateSecret { id } => {
             let webhook = Webhook { secret_salt: (txn.index(), txn.now()), ..find(txn, *id)? };
             update(txn, webhook)
@@ -229,6 +234,7 @@ pub(crate) fn describe(txn: &Transaction, edit: &WebhookEdit, done: &Done) -> Op
             txn.record_before::<Webhooks>(id).filter(|before| before.subscriptions != *subscriptions)?;
             ("webhook.update", *id)
         }
+        (WebhookEdit::SetUrl { id, .. }, _) => ("webhook.update", *id),
         (WebhookEdit::RotateSecret { id }, _) => ("webhook.rotate", *id),
         (WebhookEdit::Test { id }, _) => ("webhook.test", *id),
         (WebhookEdit::Delete { id }, _) => ("webhook.delete", *id),
@@ -239,6 +245,9 @@ pub(crate) fn describe(txn: &Transaction, edit: &WebhookEdit, done: &Done) -> Op
     let subscriptions: Vec<_> = match edit {
         WebhookEdit::Create { subscriptions, .. } | WebhookEdit::Subscribe { subscriptions, .. } => {
             subscriptions.iter().map(WebhookSubscription::as_str).collect()
+        }
+        WebhookEdit::SetUrl { subscriptions, .. } => {
+            ["new URL"].into_iter().chain(subscriptions.iter().flatten().map(WebhookSubscription::as_str)).collect()
         }
         _ => Vec::new(),
     };

@@ -122,6 +122,12 @@ pub enum WebhookEdit {
         id: u64,
         subscriptions: Vec<WebhookSubscription>,
     },
+    /// Replaces the URL, and the subscriptions if there are any. Undelivered events go to the new URL.
+    SetUrl {
+        id: u64,
+        url: WebhookUrl,
+        subscriptions: Option<Vec<WebhookSubscription>>,
+    },
     RotateSecret {
         id: u64,
     },

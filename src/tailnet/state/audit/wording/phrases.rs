@@ -147,7 +147,7 @@ pub(super) fn general(action: &str) -> Option<&'static str> {
         "webhook.delete" => "{actor} deleted the webhook for {subject}",
         "webhook.rotate" => "{actor} rotated the secret of the webhook for {subject}",
         "webhook.test" => "{actor} sent a test event to {subject}",
-        "webhook.update" => "{actor} changed the events of the webhook for {subject}",
+        "webhook.update" => "{actor} changed the webhook for {subject}",
         _ => return None,
     })
 }

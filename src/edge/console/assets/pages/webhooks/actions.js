@@ -6,7 +6,7 @@ import { statusDot } from "../../ui/badges.js";
 import { button } from "../../ui/buttons.js";
 import { confirm, dialog, reveal } from "../../ui/dialog.js";
 import { h } from "../../ui/dom.js";
-import { form } from "../../ui/form.js";
+import { editForm, form } from "../../ui/form.js";
 import { count, relativeTime } from "../../ui/format.js";
 import { manualLink } from "../../ui/layout.js";
 import { cell, table } from "../../ui/table.js";
@@ -25,6 +25,14 @@ export const PROVIDERS = [
   { value: "discord", label: "Discord" },
 ];
 
+const URL_FIELD = {
+  name: "url",
+  label: "Webhook URL",
+  type: "url",
+  placeholder: "https://example.com/hook",
+  required: true,
+};
+
 /** @param {Webhook} webhook */
 const pathOf = (webhook) => /** @type {const} */ (`/api/v2/webhooks/${webhook.endpointId}`);
 
@@ -37,7 +45,7 @@ export const deliveriesOf = async (webhook) => (await get(`${pathOf(webhook)}/de
 
 export async function createWebhook() {
   const fields = [
-    { name: "url", label: "Webhook URL", type: "url", placeholder: "https://example.com/hook", required: true },
+    URL_FIELD,
     {
       name: "provider",
       label: "Destination",
@@ -98,9 +106,16 @@ export async function sendTest(webhook) {
 }
 
 /** @param {Webhook} webhook */
-export function editEvents(webhook) {
-  return form("Edit events", subscriptionFields(webhook.subscriptions), "Save", async (values) => {
-    const entered = { subscriptions: selectedSubscriptions(values) };
+export function editWebhook(webhook) {
+  const fields = [
+    { ...URL_FIELD, value: webhook.endpointUrl, hint: "Undelivered events go to the new URL." },
+    ...subscriptionFields(webhook.subscriptions),
+  ];
+  return editForm(`Edit webhook ${webhook.endpointId}`, fields, "Save", async ({ url, ...values }) => {
+    const entered = {
+      ...(url !== webhook.endpointUrl && { endpointUrl: url }),
+      subscriptions: selectedSubscriptions(values),
+    };
     await update(pathOf(webhook), (current, headers) =>
       request("PATCH", pathOf(webhook), merge(webhook, current, entered), headers),
     );

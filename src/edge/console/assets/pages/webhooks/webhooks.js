@@ -15,7 +15,7 @@ import {
   createWebhook,
   deleteWebhook,
   deliveriesOf,
-  editEvents,
+  editWebhook,
   rotateSecret,
   sendTest,
   showDeliveries,
@@ -114,7 +114,7 @@ function rowMenu(webhook, canWrite, reload) {
   return menu(`Actions for webhook ${webhook.endpointId}`, [
     { label: "View recent deliveries", icon: "clock", action: () => showDeliveries(webhook) },
     canWrite && { label: "Send a test event", icon: "arrow-right", ...write(sendTest) },
-    canWrite && { label: "Edit events", icon: "edit", ...write(editEvents) },
+    canWrite && { label: "Edit", icon: "edit", ...write(editWebhook) },
     canWrite && { label: "Rotate secret", icon: "refresh", ...write(rotateSecret) },
     canWrite && "separator",
     canWrite && { label: "Delete", icon: "trash", danger: true, ...write(deleteWebhook) },
