@@ -1,12 +1,14 @@
 //! Starts the identity providers, and replaces them when their settings change.
 
 use super::StartError;
-use futures::future::try_join_all;
+use futures::FutureExt;
+use futures::future::{BoxFuture, try_join_all};
 use quorumscale_cluster::crashes::spawn_restarting;
 use quorumscale_cluster::{Cluster, Concern};
 use quorumscale_config::{LiveConfig, WhenUnavailable};
 use quorumscale_oidc::{DiscoveredProvider, Environment, Oidc};
 use quorumscale_settings::restart_on_change;
+use quorumscale_state::TailnetId;
 use quorumscale_util::live::Live;
 use quorumscale_util::outbound::Outbound;
 use quorumscale_util::supervisor::spawn_cancellable;
@@ -51,6 +53,14 @@ pub(super) async fn start(
         std::future::pending().await
     });
     Ok(Live::derived(&receiver, Clone::clone))
+}
+
+/// Returns the check that runs when a tailnet's provider settings are saved.
+pub(super) fn check(
+    tailnet: TailnetId,
+    guard: Option<Outbound>,
+) -> impl Fn(quorumscale_config::Oidc, String) -> BoxFuture<'static, Option<String>> + Send + Sync + 'static {
+    move |rules, server_url| quorumscale_oidc::provider_problem(rules, server_url, tailnet, guard.clone()).boxed()
 }
 
 async fn launch(

@@ -136,7 +136,7 @@ async fn serve(mut config: Config) -> Result<(), StartError> {
     }
     let settings = TailnetSettings::new(cluster.clone(), config.clone())
         .with_virtual_ip_check(|ip| quorumscale_client_access::check_virtual_ip(ip).err().map(|e| e.to_string()))
-        .with_provider_check(|issuer| Box::pin(quorumscale_oidc::discovery_problem(issuer)));
+        .with_provider_check(identity_providers::check(cluster.tailnet(), None));
     let live = start_settings(&settings, &cluster, &stop).await;
     let relay = relay::RelayParts::new(&config, &cluster)?;
     let derp_map = relay_maps::start(&live, &cluster, &stop).await?;

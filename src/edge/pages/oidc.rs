@@ -13,8 +13,8 @@ use axum::http::uri::{Authority, Uri};
 use axum::http::{HeaderMap, HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
 use quorumscale_oidc::{
-    AccessDenied, CallbackOutcome, CallbackParams, Cookie, Cookies, LoginError, LoginPurpose, LoginRedirect,
-    PendingRequest, RegisteredMachine,
+    AccessDenied, CallbackOutcome, CallbackParams, Cookie, Cookies, LoginError, LoginFailure, LoginPurpose,
+    LoginRedirect, PendingRequest, RegisteredMachine,
 };
 use quorumscale_state::{AuthId, Refused, User};
 use quorumscale_web::error::{self, error_page};
@@ -59,11 +59,33 @@ fn choose(redirects: &[LoginRedirect], has_several: bool, built_in: Option<Strin
     Some(response)
 }
 
-pub async fn test_login(Extension(options): Extension<Arc<Options>>) -> Response {
-    const UNAVAILABLE: &str =
-        "No identity provider can be reached. Check oidc.issuer and the server's log, then reload.";
-    let response = options.oidc.get().and_then(|oidc| choose(&oidc.begin_test(), oidc.has_several_providers(), None));
-    response.unwrap_or_else(|| error_page(StatusCode::SERVICE_UNAVAILABLE, UNAVAILABLE))
+pub async fn test_login(Extension(options): Extension<Arc<Options>>, headers: HeaderMap) -> Response {
+    let unavailable = |text: &str| error_page(StatusCode::SERVICE_UNAVAILABLE, text);
+    let Some(oidc) = options.oidc.get() else {
+        return unavailable("No identity provider is running. Check oidc.issuer and \"cluster status\", then reload.");
+    };
+    let (redirects, problems) = oidc.begin_test(&cookies(&headers)).await;
+    choose(&redirects, oidc.has_several_providers(), None).unwrap_or_else(|| {
+        let reason = if problems.is_empty() { ASK_AS_ADMIN.to_owned() } else { format!("{}.", problems.join(". ")) };
+        unavailable(&format!("No identity provider can be reached. {reason}"))
+    })
+}
+
+const ASK_AS_ADMIN: &str = "To see the reason, sign in to the console at this address as an admin, and test again.";
+
+/// Returns the page for a failed test login. `description` is the provider's, which the browser already has in its URL.
+fn test_refusal(failure: &LoginFailure, description: Option<&str>) -> Response {
+    let status = console_refusal(&failure.error).status();
+    let reason = failure.error.to_string();
+    let text = match (&failure.error, failure.cause.as_deref()) {
+        (_, Some(cause)) => with_remedy(&format!("the test login failed: {cause}"), ""),
+        (LoginError::Denied(_), None) => with_remedy(&reason, description.unwrap_or_default()),
+        (LoginError::NotVerified | LoginError::ProviderUnavailable | LoginError::ScopeRefused, None) => {
+            with_remedy(&reason, ASK_AS_ADMIN)
+        }
+        (_, None) => with_remedy(&reason, ""),
+    };
+    error::page(status, &text).link("/console/", TO_CONSOLE).into_response()
 }
 
 fn test_report(rows: &[(&str, String)]) -> Response {
@@ -152,8 +174,12 @@ pub async fn callback(
     }
     let retry = |error: &LoginError| offer_retry(oidc.retry(&params, error)?, params.error);
     if let Some(test) = oidc.finish_test(&params).await.transpose() {
-        return test
-            .map_or_else(|error| retry(&error).unwrap_or_else(|| console_refusal(&error)), |rows| test_report(&rows));
+        return match test {
+            Ok(rows) => test_report(&rows),
+            Err(failure) => {
+                retry(&failure.error).unwrap_or_else(|| test_refusal(&failure, parameter("error_description")))
+            }
+        };
     }
     match oidc.finish(&params).await {
         Ok(outcome) => show_outcome(&options, outcome).await,

@@ -47,3 +47,23 @@ impl From<WriteError> for LoginError {
         }
     }
 }
+
+/// A failed login, with the cause for an admin.
+#[derive(Debug)]
+pub struct LoginFailure {
+    pub error: LoginError,
+    /// Can name internal addresses and quote the provider, so other users must not see it.
+    pub cause: Option<String>,
+}
+
+impl From<LoginError> for LoginFailure {
+    fn from(error: LoginError) -> Self {
+        Self { error, cause: None }
+    }
+}
+
+impl From<LoginFailure> for LoginError {
+    fn from(failure: LoginFailure) -> Self {
+        failure.error
+    }
+}

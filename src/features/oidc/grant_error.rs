@@ -41,6 +41,11 @@ impl ErrorResponse {
         code.trim_start().starts_with("invalid_grant")
     }
 
+    /// Returns true if the provider doesn't accept this server's client ID or secret.
+    pub(super) fn rejects_client(&self) -> bool {
+        matches!(self.error.as_str(), "invalid_client" | "unauthorized_client")
+    }
+
     /// Returns true unless the error is about this server's credentials or the provider's health. Providers have many
     /// ways to refuse a user, and some put a sentence in place of the code.
     pub(super) fn may_be_about_user(&self) -> bool {

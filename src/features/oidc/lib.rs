@@ -56,7 +56,7 @@ mod used_attempts;
 mod user_access;
 
 pub use access_rules::AccessDenied;
-pub use error::LoginError;
+pub use error::{LoginError, LoginFailure};
 pub use login::{
     CallbackOutcome, CallbackParams, Cookie, Cookies, LoginPurpose, LoginRedirect, PendingRequest, RegisteredMachine,
 };
@@ -144,21 +144,37 @@ pub fn read_secret(secret: &ClientSecret) -> Result<Sensitive<String>, StartErro
     }
 }
 
-/// Attempts discovery, and returns the error message if it fails.
-pub async fn discovery_problem(issuer: &str) -> Option<String> {
-    Provider::new(issuer).find_within(CHECK_TIMEOUT).await.err().map(|error| error.to_string())
+/// Returns the reason why logins through a provider would fail, if a check without a user can find one. A hosted
+/// tailnet's provider is only reached through its `guard`.
+pub async fn provider_problem(
+    rules: quorumscale_config::Oidc,
+    server_url: String,
+    tailnet: quorumscale_state::TailnetId,
+    guard: Option<quorumscale_util::outbound::Outbound>,
+) -> Option<String> {
+    let idp = match DiscoveredProvider::undiscovered(&rules, guard.as_ref()) {
+        Ok(idp) => idp,
+        Err(error) => return Some(error.to_string()),
+    };
+    if let Some(problem) = idp.discovery_problem().await {
+        return Some(problem);
+    }
+    let redirect_uri = login::redirect_uri(server_url.trim_end_matches('/'), tailnet);
+    let client = idp.client();
+    // A slow response is not evidence of a wrong setting.
+    let checked = tokio::time::timeout(CHECK_TIMEOUT, idp.provider.check(&client, &redirect_uri)).await;
+    checked.ok()?.err().map(|error| error.for_admin())
 }
 
 impl DiscoveredProvider {
     /// Reads the client secret, and waits for discovery if the provider is required at startup.
     pub async fn look(rules: &quorumscale_config::Oidc) -> Result<Self, StartError> {
-        let secret = read_secret(&rules.client_secret)?;
-        let provider = Arc::new(Provider::new(&rules.issuer));
+        let idp = Self::undiscovered(rules, None)?;
         if rules.when_unavailable == WhenUnavailable::Refuse {
-            let found = provider.find_within(START_TIMEOUT).await;
+            let found = idp.provider.find_within(START_TIMEOUT).await;
             found.map_err(|e| StartError::Unavailable { issuer: rules.issuer.clone(), reason: e.to_string() })?;
         }
-        Ok(Self { rules: rules.clone(), secret, provider })
+        Ok(idp)
     }
 
     /// Like [`Self::look`], for a hosted tailnet. Its admins must not reach the replica's files or networks.
@@ -166,16 +182,31 @@ impl DiscoveredProvider {
         rules: &quorumscale_config::Oidc,
         outbound: &quorumscale_util::outbound::Outbound,
     ) -> Result<Self, StartError> {
-        let secret = match &rules.client_secret {
-            ClientSecret::Text(secret) => secret.clone(),
-            ClientSecret::File(path) => {
+        let idp = Self::undiscovered(rules, Some(outbound))?;
+        // The tailnet may have been idle until this login. After a failure, discovery continues in the background.
+        _ = idp.provider.find_within(CHECK_TIMEOUT).await;
+        Ok(idp)
+    }
+
+    fn undiscovered(
+        rules: &quorumscale_config::Oidc,
+        guard: Option<&quorumscale_util::outbound::Outbound>,
+    ) -> Result<Self, StartError> {
+        let provider = match (guard, &rules.client_secret) {
+            (None, _) => Provider::new(&rules.issuer),
+            (Some(guard), ClientSecret::Text(_)) => {
+                Provider::with_clients(&rules.issuer, |limits| guard.client(limits))
+            }
+            (Some(_), ClientSecret::File(path)) => {
                 return Err(StartError::Secret { path: path.clone(), reason: "store the secret itself".into() });
             }
         };
-        let provider = Arc::new(Provider::with_clients(&rules.issuer, |limits| outbound.client(limits)));
-        // The tailnet may have been idle until this login. After a failure, discovery continues in the background.
-        _ = provider.find_within(CHECK_TIMEOUT).await;
-        Ok(Self { rules: rules.clone(), secret, provider })
+        Ok(Self { rules: rules.clone(), secret: read_secret(&rules.client_secret)?, provider: Arc::new(provider) })
+    }
+
+    /// Attempts discovery, and returns the message for an admin if it fails.
+    async fn discovery_problem(&self) -> Option<String> {
+        self.provider.find_within(CHECK_TIMEOUT).await.err().map(|error| error.for_admin())
     }
 
     fn client(&self) -> ProviderClient<'_> {

@@ -113,6 +113,19 @@ impl From<FetchError> for ProviderError {
 }
 
 impl ProviderError {
+    /// Returns the message for an admin, with the settings to check if they are known.
+    pub(super) fn for_admin(&self) -> String {
+        match self {
+            Self::Refused(GrantError::Rejected(response)) if response.rejects_client() => {
+                format!("{self}: check the client ID, the client secret and the redirect URI at the provider")
+            }
+            Self::Unreachable(_) | Self::NotFound | Self::BadResponse { endpoint: DISCOVERY, .. } => {
+                format!("{self}: check the issuer URL")
+            }
+            _ => self.to_string(),
+        }
+    }
+
     /// Returns true if the provider rejected the code or refresh token itself (RFC 6749, section 5.2).
     pub fn is_invalid_grant(&self) -> bool {
         matches!(self, Self::Refused(GrantError::Rejected(response)) if response.is_invalid_grant())
@@ -248,6 +261,29 @@ impl Provider {
         }
         self.metadata.store(Some(Arc::new(metadata)));
         Ok(())
+    }
+
+    /// Checks the signing keys and the client's credentials, as far as that is possible without a user. A provider
+    /// normally authenticates the client before it looks at the code, so a made-up code is enough.
+    pub(super) async fn check(&self, client: &ProviderClient<'_>, redirect_uri: &str) -> Result<(), ProviderError> {
+        let metadata = self.metadata().ok_or(ProviderError::NotFound)?;
+        fetch_keys(&self.http, &metadata.jwks_uri).await?;
+        let grant = [("grant_type", "authorization_code"), ("code", "settings-check"), ("redirect_uri", redirect_uri)];
+        let mut use_basic_auth = metadata.supports_basic_auth() && !client.secret.is_empty();
+        loop {
+            let (form, authorization) = token_request(client, &grant, use_basic_auth);
+            let authorization = authorization.as_ref().map(|text| text.as_str());
+            let request = HttpRequest { url: &metadata.token_endpoint, authorization, form: Some(&form) };
+            let reply = self.http.ask(request).await?;
+            let response = ErrorResponse::parse(&reply.body);
+            if !response.rejects_client() {
+                return Ok(());
+            }
+            // Like a login, try the secret in the form too.
+            if !std::mem::take(&mut use_basic_auth) {
+                return Err(ProviderError::Refused(GrantError::Rejected(response)));
+            }
+        }
     }
 
     /// Exchanges an authorization code for tokens, and returns them with the ID token's claims.

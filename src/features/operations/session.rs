@@ -2,7 +2,9 @@
 
 use crate::secret::NewKey;
 use quorumscale_cluster::{Cluster, WriteContext, WriteError};
-use quorumscale_state::{Command, ConsoleSession, ConsoleSessionKind, Done, Issuer, Role, Time, UserId};
+use quorumscale_state::{
+    Command, ConsoleSession, ConsoleSessionKind, Done, Issuer, Role, SecretHash, State, Time, UserId, key_parts,
+};
 use quorumscale_util::sensitive::Sensitive;
 use std::time::Duration;
 
@@ -51,6 +53,13 @@ impl NewSession {
         };
         Ok((key, session))
     }
+}
+
+/// Returns the current role of the session in a [`COOKIE`]. The view may be stale, so this must not authorize a change.
+pub fn role(view: &State, cookie: &str, now: Time) -> Option<Role> {
+    let (id, secret) = cookie.strip_prefix(SESSION_PREFIX).and_then(key_parts)?;
+    let session = view.console_session(id).filter(|it| it.hash == SecretHash::of(secret) && !it.is_link())?;
+    view.session_authority(session, now).map(|authority| authority.role)
 }
 
 /// Starts a session for a user who logged in through the identity provider, and returns the value for [`COOKIE`].

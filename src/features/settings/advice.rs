@@ -71,16 +71,21 @@ fn virtual_ip(check: VirtualIpCheck, before: &Config, after: &Config) -> Option<
     Some(format!("replica {} cannot hold the virtual IP: {obstacle}", after.cluster.id))
 }
 
-/// Returns a warning for each new provider that is unreachable. The outage may be temporary, so the change is still
-/// accepted.
-pub(super) async fn unreachable_providers(check: ProviderCheck, before: &Config, after: &Config) -> Vec<String> {
-    let new = after.oidc.iter().filter(|rules| before.oidc.iter().all(|known| known.issuer != rules.issuer));
-    let checks = new.take(MAX_PROVIDER_CHECKS).map(async |rules| {
-        let error = check(&rules.issuer).await?;
-        Some(format!(
-            "identity provider {}: {error}. Logins fail until it responds: check the issuer URL",
-            rules.issuer
-        ))
-    });
-    futures::future::join_all(checks.collect::<Vec<_>>()).await.into_iter().flatten().collect()
+/// Returns a warning for each provider that fails with its new issuer or credentials. The provider may be down or not
+/// set up yet, so the change is still accepted.
+pub(super) async fn failing_providers(check: &ProviderCheck, before: &Config, after: &Config) -> Vec<String> {
+    let mut checks = Vec::new();
+    for rules in &after.oidc {
+        let is_known = before.oidc.iter().any(|old| {
+            old.issuer == rules.issuer && old.client_id == rules.client_id && old.client_secret == rules.client_secret
+        });
+        if !is_known && checks.len() < MAX_PROVIDER_CHECKS {
+            let (issuer, problem) = (rules.issuer.clone(), check(rules.clone(), after.server_url.to_string()));
+            // The console recognizes this warning by its first words.
+            checks.push(
+                async move { problem.await.map(|problem| format!("logins through {issuer} will fail: {problem}")) },
+            );
+        }
+    }
+    futures::future::join_all(checks).await.into_iter().flatten().collect()
 }

@@ -222,8 +222,8 @@ impl TailnetSettings {
         warnings.extend(self.values_from_file(changes));
         warnings.extend(self.disabled_backups(changes));
         warnings.extend(advice::of(&self.cluster.view(), self.virtual_ip_check, &before.config, &after.config));
-        if let Some(check) = self.provider_check {
-            warnings.extend(advice::unreachable_providers(check, &before.config, &after.config).await);
+        if let Some(check) = &self.provider_check {
+            warnings.extend(advice::failing_providers(check, &before.config, &after.config).await);
         }
         warnings
     }

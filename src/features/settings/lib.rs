@@ -57,7 +57,7 @@ pub use quorumscale_state::setting_rules::{MAX_NAMESERVERS, MAX_SEARCH_DOMAINS};
 use futures::future::BoxFuture;
 use quorumscale_cluster::Cluster;
 use quorumscale_config::settings::{Resolved, Setting, SettingValues, ValueSource};
-use quorumscale_config::{Config, Key, SettingValue};
+use quorumscale_config::{Config, Key, Oidc, SettingValue};
 use quorumscale_state::{State, StoredValue};
 use quorumscale_util::sensitive::Sensitive;
 use serde_json::Value;
@@ -78,8 +78,8 @@ pub struct TailnetSettings {
     writing: Arc<tokio::sync::Mutex<()>>,
 }
 
-/// Checks the identity provider at an issuer URL. Returns an error message if it is unreachable.
-pub type ProviderCheck = fn(&str) -> BoxFuture<'_, Option<String>>;
+/// Checks an identity provider, given its settings and `server_url`. Returns the reason why logins would fail.
+pub type ProviderCheck = Arc<dyn Fn(Oidc, String) -> BoxFuture<'static, Option<String>> + Send + Sync>;
 
 /// Returns the reason why this replica cannot hold a virtual IP, if there is one.
 pub type VirtualIpCheck = fn(std::net::IpAddr) -> Option<String>;
@@ -113,9 +113,12 @@ impl TailnetSettings {
         Self { cluster: cluster.clone(), ..self.clone() }
     }
 
-    /// Warns when a change adds an identity provider that fails `check`.
-    pub fn with_provider_check(self, check: ProviderCheck) -> Self {
-        Self { provider_check: Some(check), ..self }
+    /// Warns when an identity provider fails `check` after a change of its issuer or credentials.
+    pub fn with_provider_check(
+        self,
+        check: impl Fn(Oidc, String) -> BoxFuture<'static, Option<String>> + Send + Sync + 'static,
+    ) -> Self {
+        Self { provider_check: Some(Arc::new(check)), ..self }
     }
 
     /// Warns about a new virtual IP that fails `check`.

@@ -27,7 +27,7 @@ impl World {
         Self {
             directory,
             settings: TailnetSettings::new(cluster, file)
-                .with_provider_check(|_| Box::pin(async { Some("connection refused".into()) })),
+                .with_provider_check(|_, _| Box::pin(async { Some("connection refused".into()) })),
         }
     }
 
@@ -201,7 +201,7 @@ async fn secrets_are_encrypted_and_survive_an_edit() {
     let world = World::new("");
     let provider = json!({"issuer": "http://127.0.0.1:1", "client_id": "id", "client_secret": "hunter2"});
     let warnings = world.set(json!({"oidc.providers": {"corp": provider}})).await.unwrap();
-    assert!(warnings.iter().any(|warning| warning.contains("check the issuer URL")), "{warnings:?}");
+    assert!(warnings.iter().any(|warning| warning.contains("will fail: connection refused")), "{warnings:?}");
     assert!(!format!("{:?}", world.view().stored_settings().collect::<Vec<_>>()).contains("hunter2"));
 
     let mut shown = Setting::find("oidc.providers").unwrap().redact(&world.current("oidc.providers").0.unwrap());

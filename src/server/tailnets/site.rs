@@ -159,6 +159,8 @@ impl Site {
         spawn_cancellable(&stop, settings.clone().follow_allow_lists(live.clone()));
         spawn_cancellable(&stop, quorumscale_oidc::report_hosted_providers(cluster.clone(), live.clone()));
         let (api, local) = (common.api(cluster, settings, &live), common.local(&live, dns(&live, &common.live, &stop)));
+        let check = identity_providers::check(api.cluster.tailnet(), Some(api.outbound.clone()));
+        let api = quorumscale_api::Options { settings: api.settings.clone().with_provider_check(check), ..api };
         let providers = start_providers(live.clone(), common.login(&api), api.outbound.clone(), &stop);
         Ok(Self::start(common, Own { api, local, live, providers, clients, stop }))
     }

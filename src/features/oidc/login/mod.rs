@@ -42,9 +42,10 @@ mod test_login;
 pub use confirmation::{Confirmation, PendingRequest, RegisteredMachine};
 
 use self::offline_access::OfflineAccess;
+use self::test_login::Tester;
 use super::access_rules::{self, AccessDenied};
 use super::claims::Claims;
-use super::error::LoginError;
+use super::error::{LoginError, LoginFailure};
 use super::provider::{Exchange, ProviderError};
 use super::seal::{LoginAttempt, StateSealer};
 use super::{DiscoveredProvider, Oidc, excerpt, user_access};
@@ -150,6 +151,9 @@ struct SealedState {
     /// The login only shows its claims.
     #[serde(rename = "t", default, skip_serializing_if = "std::ops::Not::not")]
     is_test: bool,
+    /// An admin started the test, so a failure shows its cause. The session cookie isn't sent with the callback.
+    #[serde(rename = "a", default, skip_serializing_if = "std::ops::Not::not")]
+    is_by_admin: bool,
     /// The provider has refused an attempt that asked for offline access, so this one doesn't.
     #[serde(rename = "w", default, skip_serializing_if = "std::ops::Not::not")]
     is_retry: bool,
@@ -168,19 +172,25 @@ impl Oidc {
     /// Starts a login at each provider that has completed discovery.
     pub fn begin(&self, purpose: &LoginPurpose) -> Vec<LoginRedirect> {
         let redirects: Vec<_> =
-            self.providers.iter().filter_map(|idp| self.begin_at(idp, purpose.clone(), false)).collect();
+            self.providers.iter().filter_map(|idp| self.begin_at(idp, purpose.clone(), None)).collect();
         metrics::counter!("quorumscale_oidc_logins_total", "outcome" => "begun")
             .increment((!redirects.is_empty()).into());
         redirects
     }
 
-    fn begin_at(&self, idp: &DiscoveredProvider, purpose: LoginPurpose, is_test: bool) -> Option<LoginRedirect> {
+    fn begin_at(
+        &self,
+        idp: &DiscoveredProvider,
+        purpose: LoginPurpose,
+        tester: Option<Tester>,
+    ) -> Option<LoginRedirect> {
         let sealed_state = SealedState {
             purpose,
             provider: idp.rules.name.clone(),
             server_url: self.environment.server_url.get(),
             deadline: self.now() + self.lifetime(),
-            is_test,
+            is_test: tester.is_some(),
+            is_by_admin: tester == Some(Tester::Admin),
             is_retry: false,
             // A replica of the previous release would finish the login without the verifier.
             has_detected_pkce: idp.rules.detects_pkce
@@ -341,7 +351,7 @@ impl Oidc {
         sealed_state: &SealedState,
         code: &str,
         ip: IpAddr,
-    ) -> Result<(Claims, Sensitive<String>), LoginError> {
+    ) -> Result<(Claims, Sensitive<String>), LoginFailure> {
         let verifier = self.states.secret(attempt, "verifier");
         let exchange = Exchange {
             code,
@@ -353,7 +363,8 @@ impl Oidc {
         let offline = OfflineAccess::of(idp, sealed_state.is_retry);
         let failed = |error: ProviderError| {
             tracing::warn!(issuer = idp.rules.issuer, %error, "OIDC code exchange failed");
-            match error {
+            let cause = Some(error.for_admin());
+            let error = match error {
                 _ if error.may_be_about_scope() && offline.is_requested() => LoginError::ScopeRefused,
                 ProviderError::Unreachable(_)
                 | ProviderError::NotFound
@@ -362,11 +373,12 @@ impl Oidc {
                 ProviderError::Refused(_) | ProviderError::Token(_) | ProviderError::Claims(_) => {
                     LoginError::NotVerified
                 }
-            }
+            };
+            LoginFailure { error, cause }
         };
         let (claims, tokens) = idp.provider.exchange(&idp.client(), &exchange).await.map_err(failed)?;
         let refresh_token = if offline.keeps(&tokens) { tokens.refresh_token.clone() } else { Sensitive::default() };
-        self.keep_refresh_token(idp, &claims, &refresh_token, ip).await?;
+        self.keep_refresh_token(idp, &claims, &refresh_token, ip).await.map_err(LoginError::from)?;
         Ok((idp.provider.complete(&idp.client(), &tokens, claims).await.map_err(failed)?, refresh_token))
     }
 
@@ -515,7 +527,7 @@ fn cookie_name(is_confirmation: bool, attempt: &LoginAttempt) -> String {
 
 /// Each tailnet has its own URI. With a shared one, a tailnet's provider could forward a user to another tailnet's
 /// provider, and would then be sent the code that it issued (RFC 9700, section 4.4).
-fn redirect_uri(server_url: &str, tailnet: quorumscale_state::TailnetId) -> String {
+pub(super) fn redirect_uri(server_url: &str, tailnet: quorumscale_state::TailnetId) -> String {
     if tailnet.is_default() {
         format!("{server_url}/oidc/callback")
     } else {

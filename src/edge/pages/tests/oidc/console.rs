@@ -117,3 +117,20 @@ async fn sign_in_starts_at_server_url() {
     let path = location.strip_prefix("https://vpn1.example.com").unwrap();
     assert!(send("127.0.0.1:8080", path).await.starts_with(&provider));
 }
+
+#[tokio::test]
+async fn failed_test_login_shows_its_cause_only_to_admins() {
+    let world = World::new().await;
+    let mut browsers = [Browser::default(), Browser::default(), Browser::default()];
+    for (browser, name) in browsers.iter_mut().zip(["admin", "viewer"]) {
+        sign_in_at(&world, browser, "/console/login", world.fake.person(name)).await;
+    }
+    for (browser, is_admin) in browsers.iter_mut().zip([true, false, false]) {
+        let redirect = browser.get(world.site(1), "/console/login/test").await;
+        let query = world.fake.login(redirect.location(), world.fake.person("carol")).replace("code-", "unknown-");
+        let page = browser.callback(world.site(2), &query).await;
+        assert_eq!(page.status, 403, "{}", page.text);
+        assert_eq!(page.text.contains("token request failed"), is_admin, "{}", page.text);
+        assert_eq!(page.text.contains("as an admin"), !is_admin, "{}", page.text);
+    }
+}

@@ -80,3 +80,24 @@ async fn startup_errors_name_the_cause() {
     let error = other.find_within(Duration::from_millis(3500)).await.unwrap_err().to_string();
     assert!(error.contains("set oidc.issuer to exactly that"), "{error}");
 }
+
+#[tokio::test]
+async fn settings_check_names_the_wrong_setting() {
+    let fake = Fake::start(0).await;
+    let check = |rules| provider_problem(rules, "https://vpn.example.com".into(), TailnetId::DEFAULT, None);
+    let valid = rules(&fake.issuer);
+    assert_eq!(check(valid.clone()).await, None);
+    for (wrong, expected) in [
+        (config::Oidc { issuer: format!("{}/", fake.issuer), ..valid.clone() }, "set oidc.issuer to exactly"),
+        (config::Oidc { client_id: "other".into(), ..valid.clone() }, "invalid_client: check the client ID"),
+        (
+            config::Oidc { client_secret: ClientSecret::Text("other".parse().unwrap()), ..valid.clone() },
+            "invalid_client",
+        ),
+    ] {
+        let problem = check(wrong).await.unwrap();
+        assert!(problem.contains(expected), "{problem}");
+    }
+    fake.takes_secrets_in_forms_alone(false, "invalid_client");
+    assert_eq!(check(valid).await, None);
+}

@@ -165,9 +165,13 @@ async function setUp(server, test) {
       return;
     }
     const shown = Object.fromEntries(settings.map(({ key, value }) => [key, value]));
-    if (!(await saveSettings(changes, shown))) return;
+    const saved = await saveSettings(changes, shown);
+    if (!saved) return;
     test.removeAttribute("hidden");
-    notify("Single sign-on is set up. Use Test login to check its claims.");
+    const failure = saved.warnings.find((warning) => warning.startsWith("logins through "));
+    if (failure) notify(`The settings were saved, but ${failure}.`, true);
+    else notify("Single sign-on is set up. Use Test login to check its claims.");
+    for (const warning of saved.warnings) if (warning !== failure) notify(`Warning: ${warning}`, true);
   };
   const description = [
     "At the provider, create a web application with this redirect URI:",
