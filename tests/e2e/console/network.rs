@@ -149,3 +149,23 @@ async fn private_keys_stay_in_the_browser() {
     let sent = browser.run("return window.sent").await.to_string();
     assert!(sent.contains("10.64.0.2") && !sent.contains("hunter2"), "{sent}");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn group_gets_its_own_name_servers() {
+    let cluster = Cluster::start(1).await;
+    cluster.set_policy(1, r#"{"groups": {"group:kids": []}}"#);
+    let browser = signed_in(&cluster, 1, "admin").await;
+    super::open_page(&browser, "#/network").await;
+    browser.press("Add a profile").await;
+    browser.fill("#field-nameservers", "192.0.2.3, 192.0.2.1").await;
+    browser.focus("#field-targets").await;
+    browser.type_text("group:kids").await;
+    browser.key("Enter").await;
+    browser.press("Review").await;
+    browser.press("Save").await;
+    browser.shows("The policy was saved", PAGE_TIMEOUT).await;
+    browser.shows("dns[0]", PAGE_TIMEOUT).await;
+    let policy: serde_json::Value = serde_json::from_str(&cluster.cli(1, "policy get")).expect("JSON");
+    let profile = serde_json::json!({"groups": ["group:kids"], "nameservers": ["192.0.2.3", "192.0.2.1"], "overrideLocalDNS": true});
+    assert_eq!(policy["dns"][0], profile);
+}

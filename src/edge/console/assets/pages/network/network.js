@@ -8,11 +8,13 @@ import { breakable } from "../../ui/format.js";
 import { callout, emptyState, pageHeader, section, tabs } from "../../ui/layout.js";
 import { cell, pagedTable } from "../../ui/table.js";
 import { settingLink } from "../cluster/status.js";
+import { activePolicy } from "../policy/active.js";
 import { settingsView } from "../settings/settings.js";
 import { httpsCard } from "./https.js";
 import { addresses } from "./addresses.js";
 import { magicDns } from "./magicdns.js";
 import { nameservers } from "./nameservers.js";
+import { profiles } from "./profiles.js";
 import { records } from "./records.js";
 
 /** @typedef {import("../../types").NetworkSettings} NetworkSettings */
@@ -48,11 +50,12 @@ async function general(app) {
       get("/reservations"),
       get("/wireguard/warnings"),
       get("/dns/https"),
+      activePolicy(),
     ]);
     // Rendering again would move the keyboard focus.
     if (sequence !== latest || JSON.stringify(data) === shown) return;
     shown = JSON.stringify(data);
-    const [network, dns, { settings }, { reservations }, { warnings }, https] = data;
+    const [network, dns, { settings }, { reservations }, { warnings }, https, policy] = data;
     show(
       container,
       differences(network),
@@ -60,6 +63,7 @@ async function general(app) {
       magicDns(dns, settings, editor),
       httpsCard(https, { canWrite: app.canWrite, reload }),
       nameservers(dns, editor),
+      profiles(policy, editor),
       records(dns, editor),
       addresses(network, reservations, editor),
       relays(network),
@@ -68,7 +72,7 @@ async function general(app) {
   await reload();
   app.onLeave(
     onChange(({ kinds }) => {
-      if (kinds.includes("settings")) reload().catch(() => {});
+      if (kinds.includes("settings") || kinds.includes("policy")) reload().catch(() => {});
     }),
   );
   return container;

@@ -79,15 +79,16 @@ function cut(text, from, to) {
  * @param {string} text
  * @param {Path} path
  * @param {string} key
- * @param {string | string[]} value
+ * @param {string | string[] | boolean} value
  */
 export function setMember(text, path, key, value) {
+  const isEmpty = typeof value !== "boolean" && !value.length;
   const parent = find(text, path);
   // Fields ignore case, but the names in a section don't.
   const node = path.length > 1 ? member(parent, key) : parent.entries.find((entry) => entry.key === key)?.value;
-  if (!node) return value.length ? append(text, parent, { key, value }).text : text;
+  if (!node) return isEmpty ? text : append(text, parent, { key, value }).text;
   // An empty srcPosture would override the default posture.
-  if (path.length > 1 && !value.length)
+  if (path.length > 1 && isEmpty)
     return removeEntry(
       text,
       path,
