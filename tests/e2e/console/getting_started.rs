@@ -82,6 +82,10 @@ async fn new_user_follows_the_guide() {
 
 async fn options_change_the_command(browser: &Chromium) {
     open_page(browser, "#/add").await;
+    for (route, network) in [("192.168.77.5/24", "192.168.77.0/24"), ("fd00:1::5/64", "fd00:1::/64")] {
+        browser.fill("#field-subnets", route).await;
+        browser.shows(&format!("To share the subnet, use {network}."), PAGE_TIMEOUT).await;
+    }
     browser.fill("#field-subnets", "10.0.0.0/8, office").await;
     browser.shows("\"office\" is not a subnet route", PAGE_TIMEOUT).await;
     assert!(

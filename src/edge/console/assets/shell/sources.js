@@ -65,8 +65,10 @@ export function inList(load, limit = LIMIT) {
   return async (text) => {
     const phrase = text.toLowerCase();
     /** @param {Result} result */
-    const rank = ({ title }) =>
-      Number(title.toLowerCase().startsWith(phrase)) + Number(title.toLowerCase().includes(phrase));
+    const rank = ({ title, keywords = "" }) =>
+      Number(title.toLowerCase().startsWith(phrase)) +
+      Number(title.toLowerCase().includes(phrase)) +
+      Number(phrase.includes(" ") && keywords.includes(phrase)) / 2;
     const matches = (await (list ??= load())).filter(({ title, detail, keywords = "" }) => {
       const searchable = [title, detail].join(" ").toLowerCase();
       return phrase.split(/\s+/).every((word) => searchable.includes(word) || ` ${keywords}`.includes(` ${word}`));
@@ -147,7 +149,7 @@ async function listSettings() {
   const { settings } = await get("/settings");
   return settings.map((setting) => ({
     title: setting.key === "oidc.issuer" ? "Single sign-on (SSO)" : wording(setting).label,
-    keywords: `${setting.label ?? ""} ${setting.help ?? ""}`.toLowerCase(),
+    keywords: `${setting.label ?? ""} ${setting.help ?? ""} ${setting.description}`.toLowerCase(),
     detail: setting.key,
     href: settingHref(setting.key),
   }));

@@ -81,6 +81,10 @@ export function upCommand(server, values, key) {
   const routes = values.subnets?.match(/[^\s,]+/g) ?? [];
   const invalid = routes.find((route) => !isPrefix(route));
   if (invalid) throw new Error(`"${invalid}" is not a subnet route. Use a prefix such as 192.168.1.0/24.`);
+  for (const route of routes) {
+    const network = networkOf(route);
+    if (network) throw new Error(`"${route}" is an address inside a subnet. To share the subnet, use ${network}.`);
+  }
   const words = [
     isLinux(values) && "sudo",
     `tailscale up --login-server ${server}`,
@@ -93,9 +97,40 @@ export function upCommand(server, values, key) {
 
 /** @param {string} text */
 function isPrefix(text) {
-  const [, address = "", length] = /^([\da-f.:]+)\/(\d+)$/i.exec(text) ?? [];
+  const [, address = "", length] = /^([\da-f.:]+)\/(0|[1-9]\d*)$/i.exec(text) ?? [];
   if (address.includes(":")) return Number(length) <= 128 && URL.canParse(`http://[${address}]`);
   return (
-    Number(length) <= 32 && /^\d+(\.\d+){3}$/.test(address) && address.split(".").every((byte) => Number(byte) < 256)
+    Number(length) <= 32 &&
+    /^\d+(\.\d+){3}$/.test(address) &&
+    address.split(".").every((byte) => Number(byte) < 256 && !/^0\d/.test(byte))
   );
+}
+
+/**
+ * Returns the network of a prefix that has host bits set, which the client refuses.
+ * @param {string} prefix
+ */
+function networkOf(prefix) {
+  const [address = "", length] = prefix.split("/");
+  const isV6 = address.includes(":");
+  const parts = isV6 ? groupsOf(address) : address.split(".").map(Number);
+  const width = isV6 ? 16 : 8;
+  const masked = parts.map((part, n) => {
+    const hostBits = Math.min(width, Math.max(0, (n + 1) * width - Number(length)));
+    return (part >> hostBits) << hostBits;
+  });
+  if (masked.join() === parts.join()) return undefined;
+  return `${isV6 ? shortened(masked.map((part) => part.toString(16)).join(":")) : masked.join(".")}/${length}`;
+}
+
+/** @param {string} address An IPv6 address. */
+const shortened = (address) => new URL(`http://[${address}]`).hostname.slice(1, -1);
+
+/** @param {string} address An IPv6 address. */
+function groupsOf(address) {
+  const [head = [], tail = []] = shortened(address)
+    .split("::")
+    .map((half) => half.split(":").filter(Boolean));
+  const zeros = Array.from({ length: 8 - head.length - tail.length }, () => "0");
+  return [...head, ...zeros, ...tail].map((group) => parseInt(group, 16));
 }

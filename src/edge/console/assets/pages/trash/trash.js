@@ -67,13 +67,27 @@ function summary({ items }, canWrite) {
       cell(name, addresses[0] ?? KINDS[kind]),
       canWrite && writeButton("Restore", () => restore([target]).then(close), { class: "small" }),
     ]);
-  const open = () => dialog("Deleted together", (close) => pagedTable(["Item", "Actions"], rows(close), "No items", 8));
+  const open = () =>
+    dialog("Deleted together", (close) => [
+      pagedTable(["Item", "Actions"], rows(close), "No items", 8),
+      h(
+        "div",
+        { class: "actions" },
+        button("Close", () => close()),
+      ),
+    ]);
   return cell(first.name, button(`and ${count(items.length - 1, "machine")}`, open, { class: "small" }));
 }
 
 /** @param {Deletion} deletion */
 function describe({ items }) {
-  return items[0]?.kind === "tailnet" ? `the tailnet ${items[0].name} and all its data` : count(items.length, "item");
+  const [first, ...others] = items;
+  if (!first) return "this item";
+  const name = `the ${KINDS[first.kind]?.toLowerCase()} ${first.name}`;
+  if (first.kind === "tailnet") return `${name} and all its data`;
+  return others.length
+    ? `${name} and ${count(others.length, first.kind === "node" ? "other machine" : "machine")}`
+    : name;
 }
 
 /** @param {Deletion[]} deletions */
