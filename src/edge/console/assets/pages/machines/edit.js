@@ -2,7 +2,7 @@
 
 import { get, request } from "../../core/api.js";
 import { merge, update } from "../../core/update.js";
-import { form } from "../../ui/form.js";
+import { editForm, form } from "../../ui/form.js";
 import { tagsField } from "../policy/pickers.js";
 import { confirmConsequences } from "../trash/undo.js";
 
@@ -14,7 +14,7 @@ export function rename(machine) {
   const hint =
     "Letters, digits and dashes. This also changes the MagicDNS name. Leave it empty to follow the host name.";
   const field = { name: "name", label: "Machine name", value: machine.givenName, placeholder: machine.name, hint };
-  return form(`Rename ${machine.givenName}`, [field], "Rename", async ({ name = "" }) => {
+  return editForm(`Rename ${machine.givenName}`, [field], "Rename", async ({ name = "" }) => {
     await confirmConsequences([`name:${machine.id}:${name}`], `Rename ${machine.givenName}?`, "Rename anyway");
     const { node } = await request(
       "POST",
@@ -42,7 +42,7 @@ export async function editTags(machine) {
     );
     return `Saved the tags of ${machine.givenName}.`;
   };
-  return form(`Edit tags for ${machine.givenName}`, [field], "Save", save, { description });
+  return editForm(`Edit tags for ${machine.givenName}`, [field], "Save", save, { description });
 }
 
 /** @param {Machine} machine */
@@ -85,7 +85,7 @@ export function editAddresses(machine) {
       manual: "guides/machines#addresses",
     },
   ];
-  return form(`Edit addresses for ${machine.givenName}`, fields, "Save", async (values) => {
+  return editForm(`Edit addresses for ${machine.givenName}`, fields, "Save", async (values) => {
     const targets = Object.values(values)
       .filter(Boolean)
       .map((address) => `address:${machine.id}:${address}`);
