@@ -102,8 +102,9 @@ async fn stale_dialogs_change_only_what_they_showed() {
     hold(&browser, "DELETE", false).await;
     browser.press("Purge").await;
     browser.until("window.isHeld", PAGE_TIMEOUT).await;
-    cluster.cli(1, "users destroy -i 1 --force");
+    let bob = cluster.create_user(1, "bob");
+    cluster.cli(1, &format!("users destroy -i {bob} --force"));
     browser.run("release()").await;
     shows(&browser, "Nothing was purged").await;
-    assert!(cluster.cli(1, "trash list").contains("user:1"));
+    assert!(cluster.cli(1, "trash list").contains("bob"));
 }

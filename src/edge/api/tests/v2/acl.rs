@@ -43,7 +43,10 @@ async fn etag_is_the_hash_of_the_formatted_policy() {
     let (spaces, tabs) = ("{\n  \"groups\": {},\n  \"acls\": [],\n}", "{\n\t\"groups\": {},\n\t\"acls\":   [],\n}\n");
     assert_eq!(client.call("POST", ACL, &[], spaces).await.headers["etag"], hash(tabs));
     // Earlier releases returned the hash of the unformatted text.
-    assert_eq!(client.call("POST", ACL, &[("if-match", &hash(spaces))], "{}").await.status, StatusCode::OK);
+    assert_eq!(
+        client.call("POST", ACL, &[("if-match", &hash(spaces))], r#"{"acls": []}"#).await.status,
+        StatusCode::OK
+    );
 }
 
 #[tokio::test]
