@@ -14,7 +14,7 @@ const MAX_LENGTH = 80;
 /**
  * Creates the button that opens the search. The shortcuts work while it is on the page.
  * @param {string} label
- * @param {() => Source[]} sources Called each time the search opens.
+ * @param {() => Source[] | Promise<Source[]>} sources Called each time the search opens.
  */
 export function searchButton(label, sources) {
   const shortcut = h("kbd", { "aria-hidden": "true" }, /Mac|iP/.test(navigator.platform) ? "⌘K" : "Ctrl K");
@@ -23,7 +23,7 @@ export function searchButton(label, sources) {
   return h("button", { ...props, onclick }, icon("search"), h("span", {}, "Search"), shortcut);
 }
 
-/** @type {(title: string, label: string, sources: Source[]) => void} */
+/** @type {(title: string, label: string, sources: Source[] | Promise<Source[]>) => void} */
 export const openSearch = (title, label, sources) => new Search(label, sources).open(title);
 
 addEventListener("keydown", (event) => {
@@ -49,7 +49,10 @@ class Search {
   });
   #status = h("span", { role: "status" });
   #dialog = h("dialog", { class: "search" });
+  /** @type {Source[] | undefined} */
   #sources;
+  /** The dialog opens before its sources are loaded, so that no typing is lost. */
+  #loaded;
   /** The text of the latest query. @type {string | null} */
   #text = null;
   /** Resolves when the latest query's first result is final. */
@@ -59,10 +62,16 @@ class Search {
 
   /**
    * @param {string} label
-   * @param {Source[]} sources
+   * @param {Source[] | Promise<Source[]>} sources
    */
   constructor(label, sources) {
-    this.#sources = sources;
+    this.#loaded = Promise.resolve(sources).then(
+      (loaded) => {
+        this.#sources = loaded;
+        this.#update();
+      },
+      () => show(this.#status, "Could not load the search. Reload the page."),
+    );
     this.#input.ariaLabel = this.#input.placeholder = label;
     this.#input.addEventListener(
       "input",
@@ -88,13 +97,12 @@ class Search {
     );
     document.body.append(this.#dialog);
     this.#dialog.showModal();
-    this.#update();
   }
 
   /** Queries all sources. Each one fills its own group, so that a slow source does not hold up the others. */
   #update() {
     const text = this.#input.value.trim();
-    if (text === this.#text) return;
+    if (!this.#sources || text === this.#text) return;
     this.#text = text;
     this.#hasMoved = false;
     this.#status.textContent = "Searching…";
@@ -175,6 +183,7 @@ class Search {
     const step = { ArrowDown: 1, ArrowUp: -1, Enter: 0 }[event.key];
     if (step === undefined || event.isComposing) return;
     event.preventDefault();
+    await this.#loaded;
     // Enter must not open a result of the text as it was a moment ago.
     this.#update();
     const text = this.#text;

@@ -8,7 +8,6 @@ import { number } from "../ui/format.js";
 import { icon } from "../ui/icons.js";
 import { findRoute, routesFor } from "./routes.js";
 import { searchButton } from "./search.js";
-import { consoleSources } from "./sources.js";
 import { tailnetLabel } from "./tailnet.js";
 import { themeSwitch } from "./theme.js";
 
@@ -48,7 +47,7 @@ export function renderSidebar(session, signOut) {
     h("a", { class: "brand", href: "#/" }, "Quorumscale"),
     tailnetLabel(),
     role !== "admin" && badge(role),
-    searchButton(`Search ${scope} and the manual`, () => consoleSources(session)),
+    searchButton(`Search ${scope} and the manual`, async () => (await import("./sources.js")).consoleSources(session)),
     menuToggle(),
     h("nav", { id: "menu", "aria-label": "Pages", onclick: closeMenu }, links),
     h(
