@@ -12,12 +12,8 @@ use quorumscale_api::types::Node;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-pub(super) const EXAMPLES: &[&str] = &[
-    "auth list",
-    "auth register --user alice --auth-id KEY",
-    "auth register --auth-id KEY",
-    "auth approve --auth-id KEY",
-];
+pub(super) const EXAMPLES: &[&str] =
+    &["auth list", "auth register --user alice --auth-id KEY", "auth approve --auth-id KEY"];
 
 #[derive(Debug, Args)]
 pub(super) struct Group {

@@ -18,7 +18,6 @@ pub(super) const EXAMPLES: &[&str] = &[
     "preauthkeys list --status active",
     "preauthkeys create --user alice --description laptop",
     "preauthkeys create --tags tag:server --reusable --expiration 24h",
-    "preauthkeys create --replaces router",
     "preauthkeys expire --id 1",
     "preauthkeys delete --id 1",
 ];

@@ -259,7 +259,10 @@ async fn suggested_commands_name_the_tailnet() {
     let requests = || cluster.json(1, &["--tailnet", "lab", "approvals"]);
     let command =
         eventually_some("a login waits", TIMEOUT, || Some(requests()[0]["command"].as_str()?.to_owned())).await;
-    assert!(command.starts_with("--tailnet lab auth register ") && command.ends_with(" --user alice"), "{command}");
+    assert!(command.starts_with("--tailnet lab auth register ") && !command.contains("--user"), "{command}");
+    cluster.cli(1, &command);
+    let nodes = cluster.json(1, &["--tailnet", "lab", "nodes", "list"]);
+    assert!(nodes[0]["user"]["name"] == "alice" && nodes[1].is_null(), "{nodes}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -231,7 +231,7 @@ async fn tagged_machine_changes_owner_only_after_a_question() {
     browser.fill("#field-user", &ann).await;
     browser.click("dialog[open] button.main").await;
     browser.shows("changes from tag:router to ann", PAGE_TIMEOUT).await;
-    browser.key("Escape").await;
+    browser.press("Cancel").await;
     browser.hides("changes from tag:router to ann", PAGE_TIMEOUT).await;
     browser.fill("#field-user", "keep").await;
     browser.click("dialog[open] button.main").await;

@@ -164,19 +164,18 @@ async fn replacement_key_needs_the_rights_to_delete_and_retag() {
     world.policy().await;
     world.join("router", server_tag()).await;
     world.join("laptop", Owner::User(alice)).await;
-    let admin = world.api_key(json!({})).await;
-    let (api, both) = (world.network(), json!(["auth_keys", "devices:core"]));
-    for (scopes, tag, node, status) in [
-        (&json!(["auth_keys"]), "tag:server", "1", 403),
-        (&both, "tag:web", "1", 403),
-        (&both, "tag:server", "2", 403),
-        (&both, "tag:server", "1", 200),
+    let (api, admin) = (world.network(), world.api_key(json!({})).await);
+    let client = json!({"keyType": "client", "scopes": ["auth_keys"], "tags": ["tag:server"]});
+    let client = admin.ok(&api, "POST", "/api/v2/tailnet/-/keys", client).await;
+    for (caller, status) in [
+        (token(&api, &text(&client, "/key")).await.unwrap(), 403),
+        (world.api_key(json!({"role": "network-admin"})).await, 403),
+        (admin, 200),
     ] {
-        let body = json!({"keyType": "client", "scopes": scopes, "tags": [tag]});
-        let client = admin.ok(&api, "POST", "/api/v2/tailnet/-/keys", body).await;
-        let caller = token(&api, &text(&client, "/key")).await.unwrap();
-        let response = caller.call(&api, "POST", "/preauthkey", json!({"replaces": node})).await;
-        assert_eq!(response.status, status, "{scopes} with {tag} for node {node}");
+        for node in ["1", "2"] {
+            let response = caller.call(&api, "POST", "/preauthkey", json!({"replaces": node})).await;
+            assert_eq!(response.status, status, "node {node}: {}", response.text);
+        }
     }
     let member = world.session_of(alice).await.unwrap();
     assert_eq!(member.call(&api, "POST", "/preauthkey", json!({"replaces": "2"})).await.status, 403);

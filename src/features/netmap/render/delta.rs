@@ -31,6 +31,9 @@ impl Renderer {
         sent: &mut SentState,
     ) -> Delta {
         let viewer = sent.own.node.id;
+        if sent.has_lost_node(state) {
+            return Delta::NodeGone;
+        }
         let Some(context) = self.context(state, viewer, options) else { return Delta::NodeGone };
         if changes.everything || context.has_access != sent.own.access.is_granted() {
             return self.next_full_map(state, options, sent).map_or(Delta::NodeGone, Delta::Message);

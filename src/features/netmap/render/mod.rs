@@ -175,9 +175,9 @@ impl Renderer {
         Some(MessageDraft::of_change(&message::Message { dial_plan, ..Default::default() }))
     }
 
-    /// Renders the final message for a stream whose node is no longer in `state`.
+    /// Renders the final message for a stream whose node was deleted or has moved to another machine.
     pub fn deleted_node(&self, state: &State, sent: &SentState) -> Option<MessageDraft> {
-        if state.node(sent.own.node.id).is_some() {
+        if !sent.has_lost_node(state) {
             return None;
         }
         let node = node::deleted(&sent.own, self.features(state, &sent.options))?;

@@ -78,6 +78,11 @@ impl TaggedPeer {
 }
 
 impl SentState {
+    /// Returns true if the client's node was deleted, or another machine has replaced it.
+    pub(super) fn has_lost_node(&self, state: &quorumscale_state::State) -> bool {
+        state.node(self.own.node.id).is_none_or(|node| node.machine_key != self.own.node.machine_key)
+    }
+
     /// Returns true if the display messages are due to be rendered again.
     pub fn are_messages_due(&self) -> bool {
         self.messages_due.is_some_and(|due| due <= Time::cluster_now())
