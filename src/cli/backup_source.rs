@@ -154,7 +154,9 @@ impl Source {
             }
         }
         context.eprintln(&format!("Reading {} ...", self.name));
-        let Some(location) = &self.location else { return read_file(Path::new(&self.name), key).map_err(failed) };
+        let Some(location) = &self.location else {
+            return read_file(Path::new(&self.name), key, Backup::read).map_err(failed);
+        };
         let mut printed = Instant::now();
         let progress = |bytes: u64| {
             if printed.elapsed() >= PROGRESS_INTERVAL {
@@ -167,9 +169,13 @@ impl Source {
 }
 
 /// Reads a backup with `key`, or with a cluster secret that `key` has replaced.
-fn read_file(path: &Path, key: &EncryptionKey) -> Result<Backup, BackupError> {
+pub(super) fn read_file<T>(
+    path: &Path,
+    key: &EncryptionKey,
+    read: impl Fn(&Path, &EncryptionKey) -> Result<T, BackupError>,
+) -> Result<T, BackupError> {
     for secret in with_former_secrets(&path.with_file_name("."), key) {
-        match Backup::read(path, &secret) {
+        match read(path, &secret) {
             Err(BackupError::WrongKeyFile(_)) => {}
             other => return other,
         }

@@ -2,7 +2,7 @@
 //! cluster.
 
 use super::encryption::EncryptionArgs;
-use crate::cli::backup_source::{Source, SourceArgs};
+use crate::cli::backup_source::{Source, SourceArgs, read_file};
 use crate::cli::context::Context;
 use crate::cli::error::Error;
 use crate::cli::table::{Table, TableStyle};
@@ -95,7 +95,7 @@ pub(in crate::cli) async fn run(context: &mut Context<'_>, group: Group) -> Resu
         Command::Inspect { file, source } => {
             let contents = match (file.elsewhere(context, &source)?, file.encryption.key(context)?) {
                 (Some(source), key) => source.read(context, &key).await?.contents().clone(),
-                (None, key) => inspect(file.path()?, &key).map_err(backup_error)?,
+                (None, key) => read_file(file.path()?, &key, inspect).map_err(backup_error)?,
             };
             let text = describe(&contents, context.terminal.style());
             context.show(text.trim_end(), &contents)
