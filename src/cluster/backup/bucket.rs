@@ -3,7 +3,7 @@
 
 use super::directory::SavedBackup;
 use super::file::{self, Decoded};
-use super::names::{self, BackupNames};
+use super::names::{BackupNames, outdated};
 use super::{BackupError, EncryptionKey};
 use bytes::{Buf, Bytes};
 use quorumscale_s3::{S3Client, S3Target, S3Url};
@@ -113,26 +113,6 @@ impl BackupBucket {
             self.key = Some(key.clone());
         }
     }
-}
-
-/// Returns the names that are older than the newest `keep` backups. `sorted` starts with the oldest one.
-///
-/// An upload that could not be read back stays in the bucket, and is repeated every few minutes. Uploads within one
-/// `interval` therefore count once, or an hour of retries would displace a week of backups.
-fn outdated(sorted: &[String], keep: usize, interval: Duration) -> &[String] {
-    // Names have a resolution of one second.
-    let spacing = (interval / 10 * 9).saturating_sub(Duration::from_secs(1));
-    let (mut count, mut last_counted) = (0, None);
-    for (position, name) in sorted.iter().enumerate().rev() {
-        if count == keep {
-            return &sorted[..=position];
-        }
-        let Some(time) = names::parse(name).and_then(|(_, time)| names::parse_timestamp(time)) else { continue };
-        if last_counted.is_none_or(|last| time + spacing <= last) {
-            (count, last_counted) = (count + 1, Some(time));
-        }
-    }
-    &[]
 }
 
 /// Downloads and verifies a backup, and collects its records in `R`. Nothing is written to disk.

@@ -1,7 +1,7 @@
 //! The directory of scheduled backups: finds the newest one, and deletes old ones.
 
 use super::file::inspect;
-use super::names::BackupNames;
+use super::names::{BackupNames, outdated};
 use super::{BackupError, Contents, EncryptionKey, space};
 use quorumscale_state::Time;
 use std::collections::BTreeMap;
@@ -96,14 +96,15 @@ impl BackupDirectory {
     }
 
     /// Deletes all backups except the newest `keep`, and those that exceed `allowance` bytes. The newest one stays.
-    pub fn rotate(&self, keep: usize, allowance: u64) -> io::Result<()> {
+    pub fn rotate(&self, keep: usize, interval: Duration, allowance: u64) -> io::Result<()> {
         let (names, sizes) = (self.names()?, BTreeMap::from_iter(space::sizes(&self.path)?));
         let fitting = space::fitting(names.iter().rev().map(|name| sizes.get(name).copied().unwrap_or(0)), allowance);
-        let reason = match fitting < keep.min(names.len()) {
+        let kept = names.len() - outdated(&names, keep, interval).len();
+        let reason = match fitting < kept {
             true => "the disk of data_dir has too little free space".into(),
             false => format!("cluster.backup.keep is {keep}"),
         };
-        for name in &names[..names.len().saturating_sub(keep.min(fitting))] {
+        for name in &names[..names.len() - kept.min(fitting)] {
             match fs::remove_file(self.path.join(name)) {
                 // Another replica that shares the directory may have deleted the file.
                 Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
@@ -134,6 +135,7 @@ mod tests {
     use crate::backup::tests::{key, save};
 
     const START: Time = Time(1_798_000_000_000);
+    const HOUR: Duration = Duration::from_secs(3600);
 
     impl BackupDirectory {
         fn file(&self, time: Time) -> PathBuf {
@@ -143,6 +145,18 @@ mod tests {
 
     fn later(hours: u64) -> Time {
         START + Duration::from_secs(3600 * hours)
+    }
+
+    #[test]
+    fn requested_backups_do_not_displace_scheduled_ones() {
+        let dir = tempfile::tempdir().unwrap();
+        let own = BackupDirectory::new(dir.path().to_owned(), BackupNames::new("0123456789abcdef"));
+        let requested = (1..=5).map(|n| later(4) + Duration::from_secs(n));
+        for time in (1..=3).map(later).chain(requested) {
+            fs::write(own.file(time), "backup").unwrap();
+            own.rotate(3, HOUR, u64::MAX).unwrap();
+        }
+        assert_eq!([1, 2, 3].map(|hours| own.file(later(hours)).exists()), [false, true, true]);
     }
 
     #[tokio::test]
@@ -167,11 +181,11 @@ mod tests {
         fs::remove_file(own.file(later(3))).unwrap();
         assert_eq!(own.newest(&key(1)).unwrap().unwrap().path, own.file(later(2)));
 
-        own.rotate(2, u64::MAX).unwrap();
+        own.rotate(2, HOUR, u64::MAX).unwrap();
         let left = |directory: &BackupDirectory| directory.names().unwrap().len();
         assert_eq!((left(&own), left(&other), manual.exists()), (2, 1, true));
         assert!(own.file(later(5)).exists() && own.file(later(4)).exists());
-        own.rotate(2, 1).unwrap();
+        own.rotate(2, HOUR, 1).unwrap();
         assert!(left(&own) == 1 && own.file(later(5)).exists(), "a small disk keeps only the newest backup");
 
         let unfinished = |age: Duration| {

@@ -132,7 +132,8 @@ impl Keeper {
         let shared = on_disk(path, move |path| {
             let shares_disk = space::shares_disk(path, &data_dir).unwrap_or(false);
             if shares_disk && path.exists() {
-                let rotated = space::allowance(path, &data_dir).and_then(|bytes| directory.rotate(usize::MAX, bytes));
+                let rotated = space::allowance(path, &data_dir)
+                    .and_then(|bytes| directory.rotate(usize::MAX, Duration::ZERO, bytes));
                 // The next backup reports the same error in the status.
                 rotated.unwrap_or_else(|error| tracing::debug!(%error, "cannot delete older backups"));
             }
@@ -170,11 +171,12 @@ impl Keeper {
     async fn save_to_directory(&self, path: PathBuf, now: Time) -> Result<(), BackupError> {
         let saved = self.write(&path, &self.names.at(now), self.schedule.key.load()?).await?;
         log(&saved);
-        let (directory, keep) = (BackupDirectory::new(path.clone(), self.names.clone()), self.schedule.keep);
+        let directory = BackupDirectory::new(path.clone(), self.names.clone());
+        let BackupSchedule { keep, interval, .. } = self.schedule;
         let data_dir = self.source.options().data_dir.clone();
         on_disk(&path, move |path| {
             let allowance = directory.remove_unfinished().and_then(|()| space::allowance(path, &data_dir));
-            let rotated = allowance.and_then(|allowance| directory.rotate(keep, allowance));
+            let rotated = allowance.and_then(|allowance| directory.rotate(keep, interval, allowance));
             rotated.map_err(|source| BackupError::Rotation { path: path.to_owned(), source })
         })
         .await

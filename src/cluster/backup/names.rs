@@ -2,6 +2,7 @@
 
 use quorumscale_state::{CLOCK_TOLERANCE, Time};
 use quorumscale_util::live::Live;
+use std::time::Duration;
 
 /// The prefix of every name.
 pub const PREFIX: &str = "quorumscale-";
@@ -49,6 +50,26 @@ impl BackupNames {
         names.sort_unstable();
         names
     }
+}
+
+/// Returns the names that are older than the newest `keep` backups. `sorted` starts with the oldest one.
+///
+/// Backups within one `interval` count once. Otherwise, a few requested backups, or an hour of retried uploads, would
+/// displace a week of scheduled ones.
+pub fn outdated(sorted: &[String], keep: usize, interval: Duration) -> &[String] {
+    // Names have a resolution of one second.
+    let spacing = (interval / 10 * 9).saturating_sub(Duration::from_secs(1));
+    let (mut count, mut last_counted) = (0, None);
+    for (position, name) in sorted.iter().enumerate().rev() {
+        if count == keep {
+            return &sorted[..=position];
+        }
+        let Some(time) = parse(name).and_then(|(_, time)| parse_timestamp(time)) else { continue };
+        if last_counted.is_none_or(|last| time + spacing <= last) {
+            (count, last_counted) = (count + 1, Some(time));
+        }
+    }
+    &[]
 }
 
 /// Formats a time as it appears in a name.
