@@ -27,7 +27,9 @@ pub async fn change(
         check_domain_change(options, principal, &*options.cluster.linearizable().await?, changes)?;
     }
     if changes.settings().any(|setting| setting.key.starts_with("oidc")) {
-        refuse_own_lockout(options, principal, &*options.cluster.linearizable().await?, changes)?;
+        let view = options.cluster.linearizable().await?;
+        refuse_own_lockout(options, principal, &view, changes)?;
+        refuse_last_demotion(options, principal, &view, changes)?;
     }
     let complete = |view: &View| nameservers::replacing_added(&options.settings, view, changes);
     Ok(options.settings.update(&ctx, &complete).await)
@@ -50,6 +52,26 @@ fn refuse_own_lockout(
         ))),
         None => Ok(()),
     }
+}
+
+/// Refuses a change by which the last admin would lose their own role.
+fn refuse_last_demotion(
+    options: &Options,
+    principal: &Principal,
+    view: &View,
+    changes: &Changes,
+) -> Result<(), OperationError> {
+    let Some(user) = principal.user(view).and_then(|id| view.user(id)) else { return Ok(()) };
+    // An invalid change gets its own error when it is applied.
+    let Ok(after) = options.settings.config_after(view, changes) else { return Ok(()) };
+    if !quorumscale_oidc::demotes_last_admin(view, user, &after.oidc) {
+        return Ok(());
+    }
+    Err(OperationError::conflict(format!(
+        "this change would demote you, and {} is the last admin who can sign in: keep your entry in oidc.roles.admin \
+         until another admin has signed in",
+        user.name
+    )))
 }
 
 /// Returns the consequences of a change that an admin should confirm first.

@@ -4,7 +4,7 @@
 use super::user_access::{stored, stored_role};
 use quorumscale_cluster::{Cluster, WriteError};
 use quorumscale_config::Oidc;
-use quorumscale_state::people::provider_id::is_from;
+use quorumscale_state::people::{person, provider_id::is_from};
 use quorumscale_state::{Command, Origin, RefreshToken, Role, State, User, UserAccess, UserId};
 use std::time::Duration;
 
@@ -46,6 +46,18 @@ pub async fn revoke_unlisted_roles(cluster: &Cluster, providers: &[Oidc]) -> Res
         cluster.submit(Origin::new("settings", "oidc.roles").into(), command).await?;
     }
     Ok(())
+}
+
+/// Returns true if `providers` would take the admin role from `user` and leave no admin who can sign in. The removal of
+/// the user's provider doesn't count, because the admins of its replacement can log in only afterward.
+pub fn demotes_last_admin(state: &State, user: &User, providers: &[Oidc]) -> bool {
+    let remains_admin = |user: &User| {
+        let is_assigned = || person(state, user.id).roles.is_some_and(|roles| roles.assigned == Role::Admin);
+        state.can_administer(user) && (lower_role(state, user, providers).is_none() || is_assigned())
+    };
+    state.can_administer(user)
+        && providers.iter().any(|rules| is_from(&user.provider_id, &rules.issuer))
+        && !state.users().any(|other| remains_admin(other))
 }
 
 fn lower_role(state: &State, user: &User, providers: &[Oidc]) -> Option<Role> {

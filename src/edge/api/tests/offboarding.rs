@@ -168,3 +168,30 @@ async fn admin_cannot_remove_the_provider_that_they_depend_on() {
     assert!(response.status == 409 && response.text.contains("your own access"), "{}", response.text);
     world.ok("PATCH", "/settings", removal).await;
 }
+
+#[tokio::test]
+async fn last_admin_cannot_remove_their_group_from_the_roles() {
+    const ISSUER: &str = "http://127.0.0.1:1";
+    let world = World::new();
+    let values = json!({"oidc.issuer": ISSUER, "oidc.client_id": "id", "oidc.client_secret": "secret", "oidc.roles.admin": ["ops"]});
+    world.ok("PATCH", "/settings", json!({"values": values})).await;
+    let sign_in_as_admin = async |name: &str, group: &str| {
+        let (email, display_name, profile_pic_url, shares_name) = Default::default();
+        let provider_id = format!("{ISSUER}/{name}");
+        let user =
+            ProviderUser { provider_id, name: Some(name.into()), email, display_name, profile_pic_url, shares_name };
+        world.cluster.write(Command::PutProviderUser(user)).await.unwrap();
+        let user = world.cluster.view().user_by_name(name).unwrap().id;
+        let groups = [format!("group:{group}@oidc")].into();
+        let access = quorumscale_state::UserAccess { groups, role: Role::Admin, disabled: false };
+        world.cluster.write(Command::SetUserAccess { user, access, token: None, used_token: None }).await.unwrap();
+    };
+    sign_in_as_admin("dana", "ops").await;
+    let (key, api) = (world.api_key(json!({"owner": "dana"})).await, world.network());
+    let admins = |groups: &[&str]| json!({"values": {"oidc.roles.admin": groups}});
+    let response = key.call(&api, "PATCH", "/settings", admins(&["it"])).await;
+    assert!(response.status == 409 && response.text.contains("last admin"), "{}", response.text);
+    key.ok(&api, "PATCH", "/settings", admins(&["it", "ops"])).await;
+    sign_in_as_admin("erin", "it").await;
+    key.ok(&api, "PATCH", "/settings", admins(&["it"])).await;
+}

@@ -79,6 +79,12 @@ impl State {
 }
 
 impl State {
+    /// Returns true if the user is an admin who can sign in.
+    pub fn can_administer(&self, user: &User) -> bool {
+        self.active_role(user.id) == Some(Role::Admin)
+            && (!user.provider_id.is_empty() || accounts::get(self, user.id).is_some())
+    }
+
     pub fn refresh_token(&self, user: UserId) -> Option<&Arc<RefreshToken>> {
         self.tables.refresh_tokens.get(&user)
     }
@@ -96,17 +102,13 @@ pub(crate) fn check_last_admin(txn: &Transaction) -> Result<(), Refused> {
         Some(Credential::Session(id, _)) => Issuer::Session(id.clone()),
         _ => return Ok(()),
     };
-    let can_administer = |user: &User| {
-        txn.active_role(user.id) == Some(Role::Admin)
-            && (!user.provider_id.is_empty() || accounts::get(txn, user.id).is_some())
-    };
     for user in txn.touched().users.iter().filter_map(|id| txn.user(*id)) {
         let was_admin = txn.record_before::<Users>(&user.id).is_some_and(|old| old.access.role == Role::Admin);
         if txn.has_current_rules()
             && was_admin
             && user.access.role != Role::Admin
             && issuance::person_behind(txn.before(), &issuer) == Some(user.id)
-            && !txn.users().any(|other| can_administer(other))
+            && !txn.users().any(|other| txn.can_administer(other))
         {
             return Err(UserConflict::LastAdmin(user.name.clone()).into());
         }
