@@ -11,7 +11,7 @@
 pub mod checks;
 mod domains;
 mod ingress;
-mod nodes;
+pub(crate) mod nodes;
 pub mod types;
 
 use crate::Options;

@@ -11,7 +11,7 @@ use axum::extract::State;
 use quorumscale_admin::error::OperationError;
 use quorumscale_admin::formats;
 use quorumscale_policy::PolicyView;
-use quorumscale_state::{Node, Owner, State as View};
+use quorumscale_state::{Node, NodeId, Owner, State as View};
 use schemars::JsonSchema;
 use serde::Deserialize;
 use std::sync::Arc;
@@ -74,6 +74,12 @@ enum Blocked {
     NoPort,
     #[error("no ingress is ready to forward connections: see the ingresses in Funnel's status")]
     NoIngress,
+}
+
+/// Returns the sorted IDs of the nodes that the policy permits and that a ready ingress forwards connections to.
+pub(crate) fn forwarded_to(view: &View, policy: &PolicyView) -> Vec<NodeId> {
+    let nodes = policy.published(view).filter(|node| has_ready_ingress(view, &policy.funnel_ports(view, node)));
+    nodes.map(|node| node.id).collect()
 }
 
 fn has_ready_ingress(view: &View, ports: &[u16]) -> bool {

@@ -115,6 +115,7 @@ async fn lists_distinguish_public_and_blocked_nodes() {
     assert!(world.cluster.view().funnel_addresses().is_empty());
     let web = get("/funnel/nodes?offset=1").await["nodes"][0].take();
     assert!(web["state"] == "blocked" && web["reason"].as_str().unwrap().contains("ingress is ready"), "{web}");
+    assert_eq!(get("/node/2/details").await["machine"]["funnel"], false);
 
     assert_eq!(world.ok("POST", "/funnel/disable", Value::Null).await["published"], 0);
     assert_eq!(get("/funnel/nodes").await["nodes"][1]["state"], "blocked");

@@ -82,5 +82,5 @@ fn inventory<'v>(options: &Options, view: &'v View, principal: &Principal) -> In
     if !view.is_funnel_enabled() {
         return inventory;
     }
-    inventory.with_published(options.policies.in_force(view).published(view).map(|node| node.id).collect())
+    inventory.with_published(crate::funnel::nodes::forwarded_to(view, &options.policies.in_force(view)))
 }
