@@ -150,6 +150,20 @@ fn each_section_names_who_is_affected() {
 }
 
 #[test]
+fn unrelated_change_does_not_hide_a_rule_that_skips_the_recorder() {
+    let plain = serde_json::json!({"action": "accept", "src": ["alice@"], "dst": ["tag:db"], "users": ["root"]});
+    let mut recorded = plain.clone();
+    recorded["recorder"] = serde_json::json!(["tag:a"]);
+    recorded["enforceRecorder"] = true.into();
+    let [before, after] = [([&recorded, &plain], "22"), ([&plain, &recorded], "22-23")].map(|(ssh, ports)| {
+        let grant = serde_json::json!({"src": ["alice@"], "dst": ["tag:db"], "ip": [ports]});
+        serde_json::json!({"tagOwners": {"tag:db": [], "tag:a": []}, "grants": [grant], "ssh": ssh}).to_string()
+    });
+    let found = compare(&before, &after, &world()).expect("valid policies");
+    assert!(found.changes.iter().any(|change| change.text.contains("order, grouping or recorders")), "{found:#?}");
+}
+
+#[test]
 fn every_affected_user_is_named() {
     let names = ["a", "b", "c", "d", "e", "f", "g", "h", "i", "j"];
     let sources: Vec<String> = names[..9].iter().map(|name| format!("{name}@")).collect();

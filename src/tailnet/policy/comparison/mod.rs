@@ -130,7 +130,8 @@ fn compare_policies(
     let (mut granted, other) = (Vec::new(), &budget.renewed());
     let has_permissions = permissions::compare(&views, state, requestable, other, &mut granted).is_ok();
     let mut settings = settings::Changes::new(&views, state, &endpoints, other);
-    let has_settings = settings.collect(!blocks.is_empty() || !granted.is_empty()).is_ok();
+    let has_ssh_changes = blocks.iter().any(|(kind, ..)| matches!(kind.service, Service::Ssh(..)));
+    let has_settings = settings.collect(!blocks.is_empty() || !granted.is_empty(), has_ssh_changes).is_ok();
     let budget = &budget.renewed();
     let names = Names::new(state, &endpoints, policies, &users, budget)?;
     let mut comparison = describe(blocks, &settings.found, &endpoints, &names, budget)?;

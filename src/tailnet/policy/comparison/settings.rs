@@ -37,7 +37,7 @@ impl<'c> Changes<'c> {
 
     /// Finds the changes. Keeps those found so far if the budget runs out. Most changes to the allowed traffic also
     /// change peers and routes, so these are reported only with `via`, or if nothing else explains them.
-    pub fn collect(&mut self, has_other_changes: bool) -> Result<(), OverBudget> {
+    pub fn collect(&mut self, has_other_changes: bool, has_ssh_changes: bool) -> Result<(), OverBudget> {
         let (views, state, endpoints, budget) = (self.views, self.state, self.endpoints, self.budget);
         self.add(&(0..endpoints.devices.len()).collect(), |view| Ok(of_all_nodes(&view.policy)))?;
         let (viewers, has_via) = (self.viewers()?, views.iter().any(PolicyView::has_via));
@@ -53,17 +53,25 @@ impl<'c> Changes<'c> {
                 self.add(&BitSet::from_iter([position]), |view| own_access(view, *node, budget))?;
             }
         }
-        if has_other_changes || !self.found.is_empty() {
+        let is_explained = has_other_changes || !self.found.is_empty();
+        // Only a change to SSH access explains different recorders.
+        let [old, new] = views
+            .each_ref()
+            .map(|view| view.policy.ssh.iter().map(|rule| rule.recording.as_ref().map(|recording| &recording.tags)));
+        if is_explained && (has_ssh_changes || old.eq(new)) {
             return Ok(());
         }
         for (node, devices) in &viewers {
-            self.add(devices, |view| routes(view, state, *node, true, budget))?;
             let bytes: usize = views.iter().map(|view| view.classes.ssh_bytes(*node)).sum();
             budget.fits(2 * bytes)?;
             budget.keep(bytes)?;
             if views[0].ssh_of(*node, Default::default()) != views[1].ssh_of(*node, Default::default()) {
                 self.record(true, "SSH rules that differ in their order, grouping or recorders", devices)?;
             }
+            if is_explained {
+                continue;
+            }
+            self.add(devices, |view| routes(view, state, *node, true, budget))?;
             if has_via && views[0].classes.routers.contains(node) {
                 budget.keep(views.iter().map(|view| view.classes.filter_bytes(*node)).sum())?;
                 if views[0].filter_of(*node) != views[1].filter_of(*node) {
