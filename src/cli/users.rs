@@ -288,7 +288,7 @@ fn status(user: &UserRole) -> Cell {
         UserRole { login_deadline: Some(deadline), .. } => {
             Cell::colored(format!("must log in by {}", go_format::table_time(deadline)), Color::Yellow)
         }
-        _ => Cell::good("active", true),
+        _ => Cell::good("enabled", true),
     }
 }
 
