@@ -56,7 +56,7 @@ impl Collector {
     }
 
     /// Returns the IDs of the received entries, in order of arrival.
-    fn ids(&self) -> Vec<u64> {
+    pub fn ids(&self) -> Vec<u64> {
         self.received.lock().expect("a lock").events.iter().map(|line| number(&line["event"]["eventGroupID"])).collect()
     }
 }

@@ -223,3 +223,54 @@ async fn only_an_admin_approves_a_device_by_logging_in() {
         assert_eq!(log_in(&client, person, as_account).await, (id, waits));
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn leavers_destinations_receive_nothing_until_they_are_adopted() {
+    let cluster = Cluster::start(1).await;
+    let bob = Person::invite(&cluster, "bob --role admin").await;
+    let collector = crate::log_stream::Collector::allowed_by(&cluster).await;
+    let stream = json!({"destinationType": "splunk", "url": collector.url, "token": "collector-token"});
+    assert_eq!(bob.call("PUT", "/v2/tailnet/-/logging/configuration/stream", stream).await.status, 200);
+    let values = json!({
+        "cluster.backup.key": "07".repeat(32),
+        "cluster.backup.s3.url": "s3://backups",
+        // Nothing listens at this endpoint, so every attempt to use the bucket is reported.
+        "cluster.backup.s3.endpoint": format!("http://{}:9000", cluster.address_of(40)),
+        "cluster.backup.s3.access_key_id": "id",
+        "cluster.backup.s3.secret_access_key": "bucket-secret",
+    });
+    bob.ok("PATCH", "/settings", json!({ "values": values })).await;
+    let backup = || cluster.status(1).unwrap_or_default()["backup"].take();
+    let uses_bucket = || backup()["failures"].to_string().contains("s3://backups");
+    let pending = || cluster.json(1, &["audit", "stream", "status"])["status"]["numEntriesPending"].take();
+    eventually("the bucket is used", TIMEOUT, uses_bucket).await;
+    eventually("the stream catches up", TIMEOUT, || pending() == 0).await;
+
+    let (sent, left) = (collector.ids(), jiff::Timestamp::now());
+    cluster.cli(1, "users disable --name bob --force");
+    let ids = ["backup-destination:s3", "log-stream:audit"];
+    let reported = || {
+        let status = cluster.cli(1, "cluster status");
+        ids.map(|id| status.contains(&format!("users adopt {id}")))
+    };
+    eventually("cluster status reports both", TIMEOUT, || reported() == [true; 2]).await;
+    let saved = || {
+        let backup = backup();
+        let time: jiff::Timestamp = backup["last"]["time"].as_str()?.parse().ok()?;
+        // A backup's time is rounded down to the second.
+        (time.as_second() >= left.as_second() && backup["failures"] == json!([])).then(|| text(&backup["last"]["path"]))
+    };
+    let path = eventually_some("a backup is saved on the replica", TIMEOUT, saved).await;
+    cluster.cli(1, &format!("backup inspect {path} --key-file {}", cluster.file("backup.key", &"07".repeat(32))));
+    // A running stream would have sent its batch by now.
+    tokio::time::sleep(Duration::from_secs(10)).await;
+    assert!(collector.ids() == sent && pending() != 0);
+    assert!(cluster.cli(1, "audit stream status").contains("suspended"));
+
+    for id in ids {
+        cluster.cli(1, &format!("users adopt {id}"));
+    }
+    eventually("the pending entries arrive", TIMEOUT, || pending() == 0 && collector.ids().len() > sent.len()).await;
+    eventually("the bucket is used again", TIMEOUT, uses_bucket).await;
+    eventually("the warnings disappear", TIMEOUT, || reported() == [false; 2]).await;
+}
