@@ -167,6 +167,7 @@ impl<'v> Change<'v> {
         let expired = expired.filter(|node| view.has_current_rules() && node.wireguard.is_none());
         let leavers = self.users.iter().chain(&self.disabled).chain(&self.reset);
         let hosted = leavers.flat_map(|user| operators::tailnets_of(view, user.id));
+        let hosted = hosted.chain(self.revoked.iter().flat_map(|id| operators::tailnets_below(view, id)));
         let is_usable = |key: &&PreAuthKey| {
             let is_deleted = self.users.iter().any(|user| key.owner == Owner::User(user.id));
             key.reusable && !is_deleted && key.expiration.is_none_or(|end| view.clock() < end)

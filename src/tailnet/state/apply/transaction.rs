@@ -4,6 +4,7 @@ use super::undo_log::UndoLog;
 use crate::bookkeeping::{Clock, Counters};
 use crate::node::session::session_range;
 use crate::node::{former_names, names, routes};
+use crate::people::operators::Operators;
 use crate::table::{
     ClockTable, CountersTable, Nodes, RefreshTokens, RowKey, Sessions, Table, stored_key, stored_value,
 };
@@ -16,7 +17,7 @@ use crate::{
 };
 use serde::Serialize;
 use std::any::Any;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::ops::Deref;
 use std::sync::Arc;
 
@@ -32,8 +33,8 @@ pub(crate) struct Transaction<'a> {
     /// The caller that proposed the command.
     pub caller: Caller,
     pub rank: Rank,
-    /// The people behind the caller, if it is a cluster operator in a hosted tailnet.
-    pub operators: BTreeSet<UserId>,
+    /// The people and credentials behind the caller, if it is a cluster operator in a hosted tailnet.
+    pub operators: Operators,
     /// The users that this command has merged into others.
     pub merged: Vec<UserId>,
     /// The user about whose assets an admin has decided in this command.
@@ -122,7 +123,7 @@ impl<'a> Transaction<'a> {
             touched,
             caller: Caller::default(),
             rank: Rank::Other,
-            operators: BTreeSet::new(),
+            operators: Operators::default(),
             merged: Vec::new(),
             offboarded: None,
             share_events: Vec::new(),

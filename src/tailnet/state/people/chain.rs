@@ -2,6 +2,7 @@
 
 use super::assets::{self, Asset, AssetId};
 use super::issuance::{self, Issuance};
+use super::operators;
 use crate::apply::{Edited, Rank, Transaction};
 use crate::credential::{console, keys};
 use crate::{
@@ -11,7 +12,7 @@ use crate::{
 use std::collections::BTreeSet;
 
 /// Returns the rows of a credential and its descendants.
-fn rows(state: &State, id: &AssetId) -> BTreeSet<String> {
+pub(super) fn rows(state: &State, id: &AssetId) -> BTreeSet<String> {
     let (mut rows, mut known) = (BTreeSet::from([id.row()]), 0);
     // A long chain is stored in overlapping parts.
     while std::mem::replace(&mut known, rows.len()) < rows.len() {
@@ -59,12 +60,11 @@ pub(super) fn follow(txn: &mut Transaction, command: &Command) -> Result<(), Ref
         Some(Credential::Session(id, _)) => Some(AssetId::Session(id.clone())),
         Some(Credential::Verified(_)) | None => None,
     };
-    let mut ended = descendants(txn, &revoked);
+    let (mut ended, chain) = (descendants(txn, &revoked), rows(txn, &revoked));
     // A successor can also revoke its predecessor.
-    if let Some(caller) = caller.filter(|own| !ended.is_empty() && rows(txn, &revoked).contains(&own.row())) {
-        let spared = rows(txn, &caller);
-        ended.retain(|asset| !spared.contains(&asset.id.row()));
-    }
+    let spared = caller.filter(|own| chain.contains(&own.row())).map(|own| rows(txn, &own)).unwrap_or_default();
+    ended.retain(|asset| !spared.contains(&asset.id.row()));
+    operators::after_revocation(txn, &chain, &spared);
     revoke_all(txn, ended).map(drop)
 }
 
@@ -77,9 +77,11 @@ fn is_callers_own(txn: &Transaction, session: &str) -> bool {
 /// Expires an API key with all its descendants, even if it is the caller's own or was deleted.
 pub(super) fn revoke_key(txn: &mut Transaction, key: ApiKeyId) -> Result<Edited, Refused> {
     let id = AssetId::ApiKey(key);
-    if txn.api_key(key).is_some() || rows(txn, &id).len() == 1 {
+    let chain = rows(txn, &id);
+    if txn.api_key(key).is_some() || chain.len() == 1 && operators::tailnets_below(txn, &id).is_empty() {
         keys::expire_api_key(txn, key)?;
     }
+    operators::after_revocation(txn, &chain, &BTreeSet::new());
     let results = revoke_all(txn, descendants(txn, &id))?;
     let prefix = &txn.api_key(key).map_or(key.to_string(), |key| key.prefix.clone());
     let subject = audit::event::Subject::new(prefix, AuditTarget::ApiKey(key), Some(prefix));

@@ -38,7 +38,7 @@ pub(crate) struct Issuance {
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub excused: BTreeSet<UserId>,
     /// Whether the account of one of the people was reset, so that an intruder may know the secret, or whether this is a
-    /// revoked destination.
+    /// revoked destination or derives from an operator's revoked credential.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_exposed: bool,
     /// Whether this is a link from before the upgrade, which every admin could read.
@@ -50,6 +50,9 @@ pub(crate) struct Issuance {
     /// Those of them who have since lost their rights.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub former_operators: BTreeSet<UserId>,
+    /// The rows of the default tailnet's credentials that this one was created with.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub operator_issuers: BTreeSet<String>,
 }
 
 macro_rules! credentials {
@@ -174,6 +177,7 @@ impl Issuance {
         self.demoted.extend(editor.demoted);
         self.excused.extend(editor.excused);
         self.operators.extend(editor.operators);
+        self.operator_issuers.extend(editor.operator_issuers);
         editor.issuers.into_iter().for_each(|row| self.add_issuer(row));
         self
     }
@@ -204,7 +208,7 @@ impl Issuance {
 
     pub(super) fn by_caller<'t>(txn: &'t Transaction) -> (Self, Option<&'t str>) {
         let (mut issuance, label) = Self::by_credential(txn, txn.caller.credential.as_ref());
-        issuance.operators.extend(&txn.operators);
+        txn.operators.add_to(&mut issuance);
         (issuance, label)
     }
 
@@ -290,7 +294,7 @@ pub(crate) fn reconcile(txn: &mut Transaction, command: Option<&Command>) -> Res
     if txn.has_written(TABLES) && !matches!(command, Some(Command::Import { .. })) {
         for id in created(txn) {
             let mut issuance = of_new(txn, &id, command);
-            issuance.operators.extend(&txn.operators);
+            txn.operators.add_to(&mut issuance);
             if let (AssetId::ApiKey(_) | AssetId::Session(_), Some(person)) = (&id, issuance.person) {
                 user::check_enabled(txn, person)?;
             }

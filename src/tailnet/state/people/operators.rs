@@ -1,10 +1,11 @@
-//! Suspends the credentials that a cluster operator has created in hosted tailnets when that person loses their rights.
+//! Suspends the credentials that a cluster operator has created in hosted tailnets when that person loses their rights,
+//! or when the credential that they used is revoked.
 //!
 //! A hosted tailnet cannot read the default tailnet's users, so each change to an operator is copied to the issuances.
 
 use super::assets::{self, Asset, AssetId};
 use super::issuance::{self, Issuance};
-use super::suspension;
+use super::{chain, suspension};
 use crate::apply::Transaction;
 use crate::credential::console;
 use crate::table::Issuances;
@@ -13,20 +14,60 @@ use crate::tailnets::AcrossTailnets;
 use crate::{Credential, Done, Role, State, UserId, tailnets};
 use std::collections::BTreeSet;
 
-/// Returns the people behind a credential of the default tailnet.
-pub(crate) fn behind(root: &State, credential: Option<&Credential>) -> BTreeSet<UserId> {
-    Issuance::by_credential(root, credential.filter(|_| root.has_current_rules())).0.people
+/// The people behind a credential of the default tailnet, and the rows of its chain.
+#[derive(Clone, Default)]
+pub(crate) struct Operators {
+    people: BTreeSet<UserId>,
+    issuers: Vec<String>,
+}
+
+impl Operators {
+    pub(super) fn add_to(&self, issuance: &mut Issuance) {
+        issuance.operators.extend(&self.people);
+        issuance.operator_issuers.extend(self.issuers.iter().cloned());
+    }
+}
+
+pub(crate) fn behind(root: &State, credential: Option<&Credential>) -> Operators {
+    let (issuance, _) = Issuance::by_credential(root, credential.filter(|_| root.has_current_rules()));
+    Operators { people: issuance.people, issuers: issuance.issuers }
 }
 
 /// Records the operators who were shown the secret of a new tailnet's OAuth client.
-pub(crate) fn record(txn: &mut Transaction, client: &str, operators: &BTreeSet<UserId>) {
-    issuance::edit(txn, &AssetId::client(client), |issuance| issuance.operators.extend(operators));
+pub(crate) fn record(txn: &mut Transaction, client: &str, operators: &Operators) {
+    issuance::edit(txn, &AssetId::client(client), |issuance| operators.add_to(issuance));
+}
+
+/// Forgets the operators in an export, because their IDs mean other users and keys in another cluster.
+pub(crate) fn forget(txn: &mut Transaction) {
+    for (row, stored) in txn.tables.issuances.clone().iter() {
+        let (operators, operator_issuers) = Default::default();
+        let issuance = Issuance { operators, operator_issuers, ..Issuance::clone(stored) };
+        if issuance != **stored {
+            txn.put::<Issuances>(row.clone(), issuance);
+        }
+    }
 }
 
 /// Returns the hosted tailnets with credentials whose secrets an operator may know.
 pub fn tailnets_of(root: &State, user: UserId) -> impl Iterator<Item = &State> {
-    let is_known = move |state: &&State| state.tables.issuances.values().any(|it| it.operators.contains(&user));
-    root.all_tailnets().skip(1).filter(is_known)
+    tailnets_with(root, move |it| it.operators.contains(&user))
+}
+
+/// Returns the hosted tailnets with credentials that were created with one of the default tailnet, directly or not.
+pub fn tailnets_below<'s>(root: &'s State, id: &AssetId) -> Vec<&'s State> {
+    let rows = chain::rows(root, id);
+    tailnets_with(root, |it| !it.operator_issuers.is_disjoint(&rows)).collect()
+}
+
+fn tailnets_with(root: &State, matches: impl Fn(&Issuance) -> bool) -> impl Iterator<Item = &State> {
+    root.all_tailnets().skip(1).filter(move |state| state.tables.issuances.values().any(|it| matches(it)))
+}
+
+/// Suspends the credentials that were created with the `revoked` rows. Deleting them would cost a tenant their settings.
+pub(super) fn after_revocation(root: &mut Transaction, revoked: &BTreeSet<String>, spared: &BTreeSet<String>) {
+    let matches = |it: &Issuance| !it.operator_issuers.is_disjoint(revoked) && it.operator_issuers.is_disjoint(spared);
+    edit_where(root, &matches, &|issuance| issuance.is_exposed = true);
 }
 
 pub(super) fn follow_user(root: &mut Transaction, user: UserId) {
@@ -56,13 +97,17 @@ pub(super) fn follow_merge(root: &mut Transaction, from: UserId, into: UserId) {
     });
 }
 
-/// Changes an operator's issuances in all hosted tailnets, and revokes the blocked links, which cannot be adopted.
 fn edit(root: &mut Transaction, user: UserId, change: &dyn Fn(&mut Issuance)) {
-    let ids: Vec<_> = tailnets_of(root, user).map(State::tailnet_id).collect();
+    edit_where(root, &|it| it.operators.contains(&user), change);
+}
+
+/// Changes the matching issuances in all hosted tailnets, and revokes the blocked links, which cannot be adopted.
+fn edit_where(root: &mut Transaction, matches: &dyn Fn(&Issuance) -> bool, change: &dyn Fn(&mut Issuance)) {
+    let ids: Vec<_> = tailnets_with(root, matches).map(State::tailnet_id).collect();
     for id in ids {
         // A refusal in one tailnet must not keep the operator from being disabled.
         _ = tailnets::apply::within(root, id, &mut |txn| {
-            for (row, stored) in txn.tables.issuances.clone().iter().filter(|(_, it)| it.operators.contains(&user)) {
+            for (row, stored) in txn.tables.issuances.clone().iter().filter(|(_, it)| matches(it)) {
                 let mut issuance = Issuance::clone(stored);
                 change(&mut issuance);
                 txn.put::<Issuances>(row.clone(), issuance);

@@ -114,7 +114,7 @@ pub fn orphans(state: &State) -> Vec<Orphan> {
                 (Some(user), Err(_)) => format!("{} has no access", user.name),
             },
             None if !issuance.former_operators.is_empty() => "its creator is no longer a cluster operator".into(),
-            None if issuance.is_exposed && asset.id.is_destination() => {
+            None if issuance.is_exposed && (asset.id.is_destination() || !issuance.operator_issuers.is_empty()) => {
                 "the credential or account that configured it was revoked or reset".into()
             }
             None if issuance.is_exposed => "its creator's account was reset".into(),

@@ -269,7 +269,10 @@ fn import(
         });
         copy_replicas(txn);
         session::close_where(txn, |_| true);
-        existing.iter().for_each(|replaced| keep_from(replaced, txn));
+        match &existing {
+            Some(replaced) => keep_from(replaced, txn),
+            None => operators::forget(txn),
+        }
         sharing::match_other_sides(txn, &others, existing.as_deref());
         txn.touch_all_nodes();
         restoration::begin(txn, replica, "an export")?;

@@ -234,3 +234,38 @@ fn operators_credentials_in_hosted_tailnets_follow_their_rights() {
         assert_eq!(suspension::orphans(acme(&world)).len(), usize::from(disabled));
     }
 }
+
+#[test]
+fn revoking_an_operators_key_suspends_what_it_created_in_hosted_tailnets() {
+    use crate::lifecycle::{ACME, acme, host, write};
+    let create = |world: &mut World, caller: Caller| {
+        let (prefix, hash, owner) = (world.state.index().to_string(), SecretHash::of("secret"), String::new());
+        let create = Command::CreateApiKey { owner, prefix, hash, expiration: None, role: Role::Admin, user: None };
+        let Ok(Done::ApiKey(key)) = write(world, ACME, Envelope { caller, ..Envelope::from(create) }) else {
+            panic!("not a key")
+        };
+        key.id
+    };
+    // The key is revoked on the socket, by itself, by its successor, and by an unrelated key.
+    for (revoker, expected) in [
+        (None, [false, false, true, false]),
+        (Some(0), [true; 4]),
+        (Some(1), [false, true, true, false]),
+        (Some(2), [false, false, true, false]),
+    ] {
+        let mut world = World::new();
+        let old = api_key(&mut world, None, "");
+        let own = [old, api_key(&mut world, Some(old), ""), api_key(&mut world, None, "")];
+        host(&mut world);
+        let [first, second, third] =
+            own.map(|id| create(&mut world, Caller::operator(Some(Credential::ApiKey(id, Role::Admin)))));
+        let derived = create(&mut world, through(Some(first)));
+        assert_eq!(quorumscale_state::people::operators::tailnets_below(&world.state, &AssetId::ApiKey(old)).len(), 1);
+        let caller = through(revoker.map(|position: usize| own[position]));
+        let revoke = Envelope { caller, ..Envelope::from(Command::ExpireApiKey { id: old }) };
+        write(&mut world, TailnetId::DEFAULT, revoke).unwrap();
+        let is_valid = |id| Credential::ApiKey(id, Role::Admin).is_valid(acme(&world), world.now);
+        assert_eq!([first, second, third, derived].map(is_valid), expected, "{revoker:?}");
+        assert_eq!(suspension::orphans(acme(&world)).len(), expected.iter().filter(|valid| !**valid).count());
+    }
+}
