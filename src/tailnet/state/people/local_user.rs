@@ -50,7 +50,7 @@ pub(super) fn gains_address(state: &State, old: &DirectoryUser, new: &DirectoryU
     let mut gained = addresses_in(state, new);
     gained.retain(|it| ![&old.name, &old.content.profile.email].iter().any(|own| own.eq_ignore_ascii_case(it)));
     // Some clients create a user first, and send the address later.
-    !old.content.profile.email.is_empty() && holder(state, &gained).is_some()
+    old.content.has_had_address() && holder(state, &gained).is_some()
 }
 
 /// Returns the user who gets a record. `found` is the one that its IDs lead to.

@@ -76,6 +76,15 @@ pub struct Provisioned {
     /// The user had no login when the address changed, and either was in use or got a local user's address.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub was_readdressed: bool,
+    /// The directory has removed the record's address, so the next one is not its first.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_lost_address: bool,
+}
+
+impl Provisioned {
+    pub(super) fn has_had_address(&self) -> bool {
+        !self.profile.email.is_empty() || self.has_lost_address
+    }
 }
 
 pub type DirectoryUser = Resource<Provisioned>;

@@ -21,13 +21,21 @@ pub(super) fn put(
     revision: &Revision,
     profile: &Profile,
 ) -> Result<Edited, Refused> {
-    let content =
-        Provisioned { profile: profile.clone(), was_disabled_here: false, has_stale_id: false, was_readdressed: false };
+    let content = Provisioned {
+        profile: profile.clone(),
+        was_disabled_here: false,
+        has_stale_id: false,
+        was_readdressed: false,
+        has_lost_address: false,
+    };
     let mut record = revision.check(txn, domain, users(txn, domain).map(|(_, user)| user), content)?;
     let found = users(txn, domain).find(|(_, old)| old.id == record.id).map(|(id, old)| (id, old.clone()));
     let (known, old) = found.unzip();
     record.content.has_stale_id =
         old.as_ref().is_some_and(|it| it.content.has_stale_id && it.external_id == record.external_id);
+    record.content.has_lost_address = txn.has_current_rules()
+        && profile.email.is_empty()
+        && old.as_ref().is_some_and(|it| it.content.has_had_address());
     if let Some((user, old)) =
         known.and_then(|id| txn.user(id)).zip(old.as_ref()).filter(|(it, _)| it.provider_id.is_empty())
     {

@@ -146,14 +146,15 @@ fn record_with_a_corrected_address_does_not_hand_over_the_invited_user() {
 #[test]
 fn record_that_changes_to_an_invited_users_address_does_not_become_that_user() {
     let record = Record { name: "eve", email: "eve@example.com", external_id: "eve", ..Record::default() };
-    for edited in [Record { email: CAROL, ..record }, Record { name: CAROL, ..record }] {
+    let (readdressed, renamed) = (Record { email: CAROL, ..record }, Record { name: CAROL, ..record });
+    for (between, edited) in [(record, readdressed), (record, renamed), (Record { email: "", ..record }, readdressed)] {
         let mut world = World::new();
         let local = invite_as(&mut world, "carol", CAROL, Some(Role::Admin));
         connect(&mut world, "example.com", MAIN);
         let id = put_record(&mut world, with_providers(MAIN, ""), "example.com", record).ok();
         // Directories resend their records.
-        for _ in 0..2 {
-            put_record(&mut world, with_providers(MAIN, ""), "example.com", Record { id, ..edited }).unwrap();
+        for sent in [between, between, edited, edited] {
+            put_record(&mut world, with_providers(MAIN, ""), "example.com", Record { id, ..sent }).unwrap();
         }
         let eve = log_in_as(&mut world, with_providers(MAIN, ""), format!("{MAIN}/eve"), "eve", None);
         assert!(eve.id != local && eve.access.role == Role::Member);
