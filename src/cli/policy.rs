@@ -28,7 +28,7 @@ pub(super) const EXAMPLES: &[&str] = &[
     "policy explain tag tag:server alice",
     "policy preview alice",
     "policy preview 100.64.0.3:443 -f policy.hujson",
-    "policy who db:5432",
+    "policy who tag:server:443",
     "policy history",
     "policy diff 1 2",
     "policy rollback 1",
