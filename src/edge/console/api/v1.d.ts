@@ -130,6 +130,18 @@ export interface components {
     AllowLockInitRequestBody: {
       node?: string | number | null;
     };
+    AllowedSource: {
+      destinations: string[];
+      email: string;
+      node: string;
+      nodeId: string | null;
+      tags: string[];
+      user: string;
+    };
+    AllowedSources: {
+      notes: string[];
+      sources: components["schemas"]["AllowedSource"][];
+    };
     ApiKeyAnswer: {
       apiKey: string;
     };
@@ -163,6 +175,7 @@ export interface components {
       names?: {
         [key: string]: string;
       };
+      renamedActor?: string;
       resource?: components["schemas"]["AuditResource"];
       subject: string;
       time: string;
@@ -326,6 +339,7 @@ export interface components {
       pending: number;
       pods?: components["schemas"]["PodStatus"][];
       preferred_leader: number | null;
+      restricts_access: boolean;
       server_url: string;
       stranded: number;
       tailnet?: components["schemas"]["CurrentTailnet"];
@@ -589,6 +603,11 @@ export interface components {
       node: string;
       policy?: string | null;
       service: string;
+    };
+    ExplainSourcesRequestBody: {
+      destination: string;
+      policy?: string | null;
+      protocol?: string | null;
     };
     ExplainSshRequestBody: {
       destination: string;
@@ -971,6 +990,7 @@ export interface components {
       lockedOut: boolean;
       machineKey: string;
       name: string;
+      noAccess?: components["schemas"]["NoAccess"];
       nodeKey: string;
       online: boolean;
       os: string;
@@ -1100,6 +1120,10 @@ export interface components {
       replaces: number | null;
       token: string;
     };
+    NoAccess: {
+      message: string;
+      reason: string;
+    };
     Node: {
       approvedRoutes: string[];
       availableRoutes: string[];
@@ -1115,6 +1139,7 @@ export interface components {
       lastSeen: string | null;
       machineKey: string;
       name: string;
+      noAccess?: components["schemas"]["NoAccess"];
       nodeKey: string;
       online: boolean;
       preAuthKey: components["schemas"]["PreAuthKey"] | null;
@@ -1306,6 +1331,7 @@ export interface components {
       gainingMachines: number;
       losingMachines: number;
       more: number;
+      warnings: components["schemas"]["PolicyDiagnostic"][];
     };
     PolicyDiagnostic: {
       column?: number;
@@ -1378,6 +1404,9 @@ export interface components {
     };
     PreviewedRules: {
       matches: components["schemas"]["PreviewMatch"][];
+      members: {
+        [key: string]: string[];
+      };
     };
     Problem: {
       code: number;
@@ -1528,6 +1557,9 @@ export interface components {
       group: string;
       reason: string;
     };
+    RequestedBackup: {
+      backup?: components["schemas"]["LastBackup"];
+    };
     Requests: {
       "POST /access": components["schemas"]["GrantAccessRequestBody"];
       "POST /account/access": components["schemas"]["RequestAccessRequestBody"];
@@ -1552,6 +1584,7 @@ export interface components {
       "POST /dns/https/enable": components["schemas"]["EnableHttpsRequestBody"];
       "POST /dns/nameservers": components["schemas"]["AddNameserverRequestBody"];
       "POST /dns/records": components["schemas"]["AddDnsRecordRequestBody"];
+      "POST /emails/test": components["schemas"]["SendTestEmailRequestBody"];
       "POST /funnel/disable": components["schemas"]["DisableFunnelRequestBody"];
       "PUT /funnel/domains/{domain}": components["schemas"]["SetFunnelDomainRequestBody"];
       "POST /funnel/enable": components["schemas"]["EnableFunnelRequestBody"];
@@ -1583,6 +1616,7 @@ export interface components {
       "POST /policy/explain/route": components["schemas"]["ExplainRouteRequestBody"];
       "POST /policy/explain/rules": components["schemas"]["PreviewRulesRequestBody"];
       "POST /policy/explain/service": components["schemas"]["ExplainServiceRequestBody"];
+      "POST /policy/explain/sources": components["schemas"]["ExplainSourcesRequestBody"];
       "POST /policy/explain/ssh": components["schemas"]["ExplainSshRequestBody"];
       "POST /policy/explain/tag": components["schemas"]["ExplainTagRequestBody"];
       "POST /policy/rebind": components["schemas"]["RebindNameRequestBody"];
@@ -1664,6 +1698,7 @@ export interface components {
       "GET /auth/status": components["schemas"]["AuthStatus"];
       "GET /cluster": components["schemas"]["ClusterAnswer"];
       "GET /cluster/activity": components["schemas"]["Activity"];
+      "POST /cluster/backups": components["schemas"]["RequestedBackup"];
       "GET /cluster/debug-bundle": components["schemas"]["DebugBundle"];
       "GET /cluster/events": components["schemas"]["ClusterEventList"];
       "GET /cluster/invitation": components["schemas"]["InvitationList"];
@@ -1697,6 +1732,7 @@ export interface components {
       "DELETE /dns/records": components["schemas"]["Empty"];
       "POST /dns/records": components["schemas"]["DnsRecord"];
       "GET /emails": components["schemas"]["Emails"];
+      "POST /emails/test": components["schemas"]["Empty"];
       "GET /funnel": components["schemas"]["FunnelStatus"];
       "POST /funnel/disable": components["schemas"]["FunnelStatus"];
       "GET /funnel/domains": components["schemas"]["FunnelDomains"];
@@ -1764,6 +1800,7 @@ export interface components {
       "POST /policy/explain/route": components["schemas"]["Explanation"];
       "POST /policy/explain/rules": components["schemas"]["PreviewedRules"];
       "POST /policy/explain/service": components["schemas"]["Explanation"];
+      "POST /policy/explain/sources": components["schemas"]["AllowedSources"];
       "POST /policy/explain/ssh": components["schemas"]["Explanation"];
       "POST /policy/explain/tag": components["schemas"]["Explanation"];
       "GET /policy/history": components["schemas"]["PolicyHistory"];
@@ -1898,6 +1935,9 @@ export interface components {
       token: string;
       url: string;
       warning: string | null;
+    };
+    SendTestEmailRequestBody: {
+      to: string;
     };
     SentShare: {
       allowsExitNode: boolean;
@@ -2284,6 +2324,7 @@ export interface components {
     UserRoles: {
       users: components["schemas"]["UserRole"][];
     };
+    UserStatus: "needs-approval" | "disabled" | "must-log-in" | "invited" | "not-signed-up" | "active";
     UserSummary: {
       access: components["schemas"]["UserRole"];
       endsAt: string | null;
@@ -2292,6 +2333,7 @@ export interface components {
       isInvited: boolean;
       needsApproval: boolean;
       nodes: number;
+      status: components["schemas"]["UserStatus"];
       user: components["schemas"]["User"];
     };
     UsersAnswer: {

@@ -203,6 +203,7 @@ export interface components {
       tags?: string[] | null;
     };
     UpdateWebhookRequestBody: {
+      endpointUrl?: string | null;
       subscriptions: string[];
     };
     Webhook: {
