@@ -263,17 +263,26 @@ fn check_rules_remain(policy: &Policy, document: &Document, state: &State) {
 }
 
 impl super::PolicyView {
-    /// Returns false if the policy has no rules, or has one that lets everyone reach everything.
+    /// Returns false if the policy has no rules, or if its rules let every node reach every other on all ports.
     pub fn restricts_access(&self) -> bool {
-        !self.is_open() && !self.policy.rules.iter().flatten().any(Rule::allows_everything)
+        // Every node either belongs to a member or is tagged.
+        let kinds = [Alias::Member, Alias::Tagged];
+        let allows =
+            |from: &Alias, to: &Alias| self.policy.rules.iter().flatten().any(|rule| rule.allows_all_ports(from, to));
+        !self.is_open() && kinds.iter().any(|from| kinds.iter().any(|to| !allows(from, to)))
     }
 }
 
 impl Rule {
     fn allows_everything(&self) -> bool {
+        self.allows_all_ports(&Alias::Any, &Alias::Any)
+    }
+
+    fn allows_all_ports(&self, from: &Alias, to: &Alias) -> bool {
+        let covers = |alias: &Alias, kind: &Alias| alias == kind || matches!(alias, Alias::Any | Alias::DangerAll);
         let mut destinations = self.access.iter().filter(|it| it.protocol.is_none()).flat_map(|it| &it.destinations);
-        self.sources.contains(&Alias::Any)
+        self.sources.iter().any(|alias| covers(alias, from))
             && self.postures.is_empty()
-            && destinations.any(|(alias, ports)| *alias == Alias::Any && ports.contains(&Ports::ALL))
+            && destinations.any(|(alias, ports)| covers(alias, to) && ports.contains(&Ports::ALL))
     }
 }

@@ -74,6 +74,24 @@ async fn policy_that_allows_everything_does_not_restrict_access() {
 }
 
 #[tokio::test]
+async fn autogroups_that_cover_every_node_do_not_restrict_access() {
+    let world = World::new();
+    let (member, tagged) = ("autogroup:member", "autogroup:tagged");
+    let grant = |src: &[&str], dst: &[&str]| json!({"src": src, "dst": dst, "ip": ["*"]});
+    for (grants, is_restricted) in [
+        (json!([grant(&[member, tagged], &["*"])]), false),
+        (json!([grant(&["autogroup:danger-all"], &["*"])]), false),
+        (json!([grant(&[member], &["*"]), grant(&[tagged], &["*"])]), false),
+        (json!([grant(&["*"], &[member, tagged])]), false),
+        (json!([grant(&[member], &["*"])]), true),
+        (json!([grant(&[member, tagged], &[tagged])]), true),
+    ] {
+        world.ok("PUT", "/policy", json!({"policy": json!({"grants": grants}).to_string()})).await;
+        assert_eq!(get(&world, "/cluster").await["restricts_access"], is_restricted, "{grants}");
+    }
+}
+
+#[tokio::test]
 async fn audit_log_follows_a_renamed_user() {
     let world = World::new();
     let dan = world.user("dan").await;
