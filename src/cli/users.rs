@@ -19,7 +19,9 @@ use lookup::{Selector, UserResponse, find_one, role_name};
 use quorumscale_api::people::lifecycle::UserAssets;
 use quorumscale_api::route::V1;
 use quorumscale_api::types::{ApiKey, User, UserRole, UserRoles};
+use serde::Deserialize;
 use serde_json::{Value, json};
+use std::collections::HashMap;
 
 pub(super) const EXAMPLES: &[&str] = &[
     "users create alice --email alice@example.com",
@@ -263,8 +265,26 @@ async fn enable(context: &mut Context<'_>, selector: &Selector) -> Result<(), Er
     context.show(format!("User {name} is enabled"), &response.user)
 }
 
+#[derive(Deserialize)]
+struct StatusPage {
+    total: usize,
+    users: Vec<UserWithStatus>,
+}
+
+#[derive(Deserialize)]
+struct UserWithStatus {
+    access: UserRole,
+    /// Empty from a replica of 0.5.0.
+    #[serde(default)]
+    status: String,
+}
+
 async fn roles(context: &mut Context<'_>) -> Result<(), Error> {
-    let UserRoles { users } = context.client()?.call("listing roles", V1::listUserRoles).await?;
+    let client = context.client()?;
+    let UserRoles { users } = client.call("listing roles", V1::listUserRoles).await?;
+    let split = |page: StatusPage| (page.users, page.total);
+    let found = client.get_all("listing users", V1::searchUsers, &[], split).await?;
+    let statuses: HashMap<_, _> = found.into_iter().map(|user| (user.access.id, user.status)).collect();
     let mut table = Table::new(&["ID", "Username", "Role", "Groups", "Status", "Refreshed", "Confirmed until"]);
     for user in &users {
         table.row(vec![
@@ -272,7 +292,7 @@ async fn roles(context: &mut Context<'_>) -> Result<(), Error> {
             user.name.as_str().into(),
             user.role.as_str().into(),
             Cell::list(&user.groups),
-            status(user),
+            status(user, statuses.get(&user.id).map_or("", String::as_str)),
             user.refreshed_at.as_deref().map(go_format::table_time).unwrap_or_default().into(),
             user.confirmation_deadline.as_deref().map(go_format::table_time).unwrap_or_default().into(),
         ]);
@@ -280,15 +300,22 @@ async fn roles(context: &mut Context<'_>) -> Result<(), Error> {
     context.show(table.render(context.terminal.style()), &users)
 }
 
-fn status(user: &UserRole) -> Cell {
+/// Returns the status that the server reported, with its reason or deadline.
+fn status(user: &UserRole, reported: &str) -> Cell {
     match user {
+        _ if reported == "needs-approval" => Cell::colored("needs approval", Color::Yellow),
         UserRole { disabled_by_admin: true, .. } => Cell::good("disabled by an admin", false),
         UserRole { lapse: Some(lapse), .. } => Cell::good(format!("disabled: {lapse}"), false),
         UserRole { disabled: true, .. } => Cell::good("disabled by the identity provider", false),
         UserRole { login_deadline: Some(deadline), .. } => {
             Cell::colored(format!("must log in by {}", go_format::table_time(deadline)), Color::Yellow)
         }
-        _ => Cell::good("enabled", true),
+        _ => match reported {
+            "invited" => "invited".into(),
+            "not-signed-up" => "not signed up".into(),
+            "active" => Cell::good("active", true),
+            _ => Cell::good("enabled", true),
+        },
     }
 }
 

@@ -100,7 +100,7 @@ async fn disabled_user_needs_login() {
 
     let at = cluster.kill_leader().await;
     cluster.cli(at, "users enable --name alice");
-    assert!(cluster.cli(at, "users roles").contains("enabled"));
+    assert!(cluster.cli(at, "users roles").contains("active"));
     reaches_state(&laptop, "Running", 1).await;
     laptop.prints(&["ping", "--tsmp", "-c", "3", &address.to_string()], "pong").await;
 }

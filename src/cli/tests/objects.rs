@@ -578,3 +578,25 @@ ID | Time                | Who               | From                | Action     
     assert_eq!(call("audit list --since 1h --until 2h").at(&fake).code, 1);
     assert_eq!(call("audit list --since soon").at(&fake).code, 1);
 }
+
+#[test]
+fn roles_show_the_status_from_the_server() {
+    for (reported, shown) in [
+        (r#","status":"invited""#, "invited"),
+        (r#","status":"not-signed-up""#, "not signed up"),
+        (r#","status":"needs-approval""#, "needs approval"),
+        (r#","status":"active""#, "active"),
+        ("", "enabled"),
+    ] {
+        let fake = Fake::new(move |received| {
+            let access = r#"{"id":"2","name":"bob","role":"member"}"#;
+            if received.line.contains("/user/search") {
+                (200, format!(r#"{{"total":1,"users":[{{"access":{access}{reported}}}]}}"#))
+            } else {
+                (200, format!(r#"{{"users":[{access}]}}"#))
+            }
+        });
+        let output = call("users roles").at(&fake);
+        assert!(output.code == 0 && output.out.contains(shown), "{output:?}");
+    }
+}
