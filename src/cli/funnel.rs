@@ -72,7 +72,8 @@ async fn disable(context: &mut Context<'_>) -> Result<(), Error> {
     let before: FunnelStatus = client.call("reading the Funnel status", V1::getFunnel).await?;
     if before.published > 0 {
         let nodes = show::node_count(before.published);
-        context.require_confirmation(&format!("Disable Funnel? {nodes} will no longer be public."))?;
+        context
+            .require_confirmation(&format!("Disable Funnel? {nodes} will not be public until you enable it again."))?;
     }
     let status: FunnelStatus = client.send("disabling Funnel", V1::disableFunnel, &json!({})).await?;
     context.show("Funnel is disabled.", &status)

@@ -29,8 +29,8 @@ pub(super) fn status(context: &Context<'_>, status: &FunnelStatus) -> String {
         paragraphs.push(HOW_TO_PUBLISH.into());
     }
     if status.published > 0 {
-        paragraphs
-            .push(format!("Published: {}. For details, run: {program} funnel list", node_count(status.published)));
+        let label = if ready > 0 { "Published" } else { "Not public until an ingress is ready" };
+        paragraphs.push(format!("{label}: {}. For details, run: {program} funnel list", node_count(status.published)));
     }
     paragraphs.join("\n\n")
 }

@@ -59,6 +59,21 @@ fn disable_asks_only_if_nodes_are_public() {
     public["published"] = json!(2);
     let fake = Fake::responding(200, public.to_string());
     let output = call("funnel disable").with_input("n\n").at(&fake);
-    assert!(output.code == 1 && output.err.contains("2 nodes will no longer be public"), "{output:?}");
+    assert!(
+        output.code == 1 && output.err.contains("2 nodes will not be public until you enable it again"),
+        "{output:?}"
+    );
     assert_eq!(fake.lines(), ["GET /api/v1/funnel"]);
+}
+
+#[test]
+fn nodes_are_published_only_with_a_ready_ingress() {
+    for (state, shown) in
+        [("ready", "Published: 2 nodes."), ("failed", "Not public until an ingress is ready: 2 nodes.")]
+    {
+        let mut response = status(state);
+        response["published"] = json!(2);
+        let output = call("funnel status").at(&Fake::responding(200, response.to_string()));
+        assert!(output.out.contains(shown), "{output:?}");
+    }
 }

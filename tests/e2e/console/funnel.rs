@@ -92,7 +92,7 @@ async fn admin_sets_up_funnel() {
 
     open_page(&browser, "#/funnel").await;
     browser.click("#funnel-switch").await;
-    shows("1 machine will no longer be public").await;
+    shows("1 machine will not be public until you enable it again").await;
     browser.press("Disable Funnel").await;
     shows("Blocked").await;
     capture(&browser, "funnel-blocked").await;

@@ -68,7 +68,7 @@ function health({ ingresses, checks }) {
 
 /** @param {number} published */
 async function disable(published) {
-  const text = `${count(published, "machine")} will no longer be public, and open connections will be closed.`;
+  const text = `${count(published, "machine")} will not be public until you enable it again. Open connections will close.`;
   if (published === 0 || (await confirm({ title: "Disable Funnel?", text, action: "Disable Funnel" })))
     await request("POST", "/funnel/disable", {});
 }
