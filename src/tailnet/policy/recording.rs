@@ -76,6 +76,18 @@ pub struct RuleRecording {
 }
 
 impl SessionRecording {
+    /// Returns true if a session that had to be recorded, or was, may run unrecorded with `new`.
+    pub(super) fn may_stop_with(&self, new: &Self) -> bool {
+        match (self, new) {
+            (Self::Off, _) => false,
+            _ if new.is_enforced() => false,
+            (Self::To(old), Self::To(new)) if !self.is_enforced() => {
+                old.recorders.iter().any(|it| *it != NO_RECORDER_ADDRESS && !new.recorders.contains(it))
+            }
+            _ => true,
+        }
+    }
+
     pub(super) fn is_enforced(&self) -> bool {
         match self {
             Self::Off => false,

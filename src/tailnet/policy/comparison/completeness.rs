@@ -160,7 +160,7 @@ fn unrelated_change_does_not_hide_a_rule_that_skips_the_recorder() {
         serde_json::json!({"tagOwners": {"tag:db": [], "tag:a": []}, "grants": [grant], "ssh": ssh}).to_string()
     });
     let found = compare(&before, &after, &world()).expect("valid policies");
-    assert!(found.changes.iter().any(|change| change.text.contains("order, grouping or recorders")), "{found:#?}");
+    assert!(found.changes.iter().any(|change| change.text.contains("recording may stop")), "{found:#?}");
 }
 
 #[test]

@@ -7,8 +7,10 @@ use super::super::budget::{Budget, OverBudget};
 use super::super::dns_profiles::DnsProfile;
 use super::super::network_options::{NetworkOptions, RelayChanges};
 use super::super::program::{RuleEffect, SourceMatch};
+use super::super::recording::SessionRecording;
 use super::super::sharing::ExternalTailnet;
-use super::super::{PeerVisibility, Policy, PolicyView};
+use super::super::ssh::SshEntry;
+use super::super::{PeerVisibility, Policy, PolicyView, wire_ssh};
 use super::endpoints::Endpoints;
 use super::permits::port_text;
 use ipnet::IpNet;
@@ -16,6 +18,7 @@ use quorumscale_dns::overrides::Overrides;
 use quorumscale_state::{NodeId, State};
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
 
 /// Phrases that complete "gains" and "loses".
 type Settings = BTreeSet<String>;
@@ -54,11 +57,8 @@ impl<'c> Changes<'c> {
             }
         }
         let is_explained = has_other_changes || !self.found.is_empty();
-        // Only a change to SSH access explains different recorders.
-        let [old, new] = views
-            .each_ref()
-            .map(|view| view.policy.ssh.iter().map(|rule| rule.recording.as_ref().map(|recording| &recording.tags)));
-        if is_explained && (has_ssh_changes || old.eq(new)) {
+        // No other change explains a different recorder.
+        if is_explained && views.iter().flat_map(|view| &view.policy.ssh).all(|rule| rule.recording.is_none()) {
             return Ok(());
         }
         for (node, devices) in &viewers {
@@ -66,7 +66,10 @@ impl<'c> Changes<'c> {
             budget.fits(2 * bytes)?;
             budget.keep(bytes)?;
             if views[0].ssh_of(*node, Default::default()) != views[1].ssh_of(*node, Default::default()) {
-                self.record(true, "SSH rules that differ in their order, grouping or recorders", devices)?;
+                let other = (!has_ssh_changes).then_some("SSH rules that differ in their order, grouping or recorders");
+                if let Some(change) = recording_change(views, *node, budget)?.or(other) {
+                    self.record(true, change, devices)?;
+                }
             }
             if is_explained {
                 continue;
@@ -116,6 +119,49 @@ impl<'c> Changes<'c> {
         self.found.entry(key).or_default().add(devices);
         self.budget.spend(devices.bytes() / 8)
     }
+}
+
+/// Describes how recording changes for the sessions to a node that both policies allow.
+fn recording_change(
+    views: &[PolicyView; 2],
+    node: NodeId,
+    budget: &Budget,
+) -> Result<Option<&'static str>, OverBudget> {
+    let [old, new] = views
+        .each_ref()
+        .map(|view| view.classes.classified(node).map(|it| wire_ssh::entries(&view.classes, it)).unwrap_or_default());
+    let logins: BTreeSet<&String> = old.iter().chain(&new).flat_map(|entry| entry.users.keys()).collect();
+    let mut change = None;
+    for login in logins {
+        let (before, after) = (recordings(&old, login, budget)?, recordings(&new, login, budget)?);
+        for (source, was) in before {
+            let Some(now) = after.get(&source).copied().filter(|now| *now != was) else { continue };
+            if was.may_stop_with(now) {
+                return Ok(Some("SSH rules under which session recording may stop"));
+            }
+            change = Some("SSH rules that change the session recorders or their order");
+        }
+    }
+    Ok(change)
+}
+
+/// Returns the recording of each source's sessions as `login`. The first matching entry applies.
+fn recordings<'e>(
+    entries: &'e [SshEntry],
+    login: &str,
+    budget: &Budget,
+) -> Result<BTreeMap<IpAddr, &'e SessionRecording>, OverBudget> {
+    budget.spend(entries.len())?;
+    let mut found = BTreeMap::new();
+    for entry in entries {
+        if entry.users.get(login).or_else(|| entry.users.get("*")).is_some_and(|local| !local.is_empty()) {
+            budget.spend(10 * entry.principals.len())?;
+            for source in &entry.principals {
+                found.entry(*source).or_insert(&entry.recording);
+            }
+        }
+    }
+    Ok(found)
 }
 
 /// Returns the settings that apply to every node. The patterns are exhaustive, so that a new section of the policy

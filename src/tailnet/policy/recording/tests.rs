@@ -162,7 +162,28 @@ fn comparison_reports_removed_recording() {
     let [before, after] = [json!({}), json!({"recorder": [], "enforceRecorder": false})].map(policy);
     let found = comparison::compare(&before.to_string(), &after.to_string(), &world(&before)).unwrap();
     let changes: Vec<_> = found.changes.iter().map(|change| (change.is_loss, change.access.as_str())).collect();
-    assert_eq!(changes, [(true, "tcp:80"), (true, "ssh as root with enforced recording"), (false, "ssh as root")]);
+    let stops = (false, "SSH rules under which session recording may stop");
+    assert_eq!(
+        changes,
+        [(true, "tcp:80"), (true, "ssh as root with enforced recording"), (false, "ssh as root"), stops]
+    );
+}
+
+#[test]
+fn change_to_ssh_access_does_not_hide_a_different_recorder() {
+    let before = policy(json!({"enforceRecorder": false}));
+    let mut state = world(&before);
+    run(&mut state, tag(SPARE, "tag:spare"));
+    for (recorder, expected) in [
+        (json!(["tag:recorder", "tag:spare"]), None),
+        (json!(["tag:spare", "tag:recorder"]), Some("SSH rules that change the session recorders or their order")),
+        (json!(["tag:spare"]), Some("SSH rules under which session recording may stop")),
+    ] {
+        let after = policy(json!({"enforceRecorder": false, "recorder": recorder, "users": ["root", "deploy"]}));
+        let found = comparison::compare(&before.to_string(), &after.to_string(), &state).unwrap();
+        let mut changes = found.changes.iter().map(|change| change.access.as_str());
+        assert_eq!(changes.find(|access| access.starts_with("SSH rules")), expected);
+    }
 }
 
 #[test]
