@@ -163,8 +163,11 @@ impl<'v> Change<'v> {
         // Deleting or resetting a user revokes their API keys.
         let keeps_keys = self.users.is_empty() && self.reset.is_empty();
         let known = known.filter(|asset| keeps_keys || !matches!(asset.id, AssetId::ApiKey(_)));
-        let expired = self.reset.iter().flat_map(|user| view.nodes_of_user(user.id));
-        let expired = expired.filter(|node| view.has_current_rules() && node.wireguard.is_none());
+        let expired =
+            self.reset.iter().filter(|_| view.has_current_rules()).flat_map(|user| {
+                view.nodes_of_user(user.id).filter(move |node| suspension::expires_on_reset(user, node))
+            });
+        let (peers, expired): (Vec<_>, Vec<_>) = expired.partition(|node| node.wireguard.is_some());
         let leavers = self.users.iter().chain(&self.disabled).chain(&self.reset);
         let hosted = leavers.flat_map(|user| operators::tailnets_of(view, user.id));
         let hosted = hosted.chain(self.revoked.iter().flat_map(|id| operators::tailnets_below(view, id)));
@@ -179,7 +182,11 @@ impl<'v> Change<'v> {
             self.revoked.iter().filter(|_| view.has_current_rules()).flat_map(|id| chain::descendants(view, id));
         let mut sentences = vec![
             listing("These nodes lose access", nodes.map(|node| &node.given_name)),
-            listing("These nodes must log in again", expired.map(|node| &node.given_name)),
+            listing("These nodes must log in again", expired.iter().map(|node| &node.given_name)),
+            listing(
+                "These WireGuard peers expire until an admin saves them again",
+                peers.iter().map(|node| &node.given_name),
+            ),
             listing(
                 "Suspends the credentials that they created in these tailnets until an admin adopts them",
                 hosted.filter_map(|state| Some(state.tailnet()?.name.clone())),

@@ -11,7 +11,7 @@ use crate::credential::console;
 use crate::table::Issuances;
 #[allow(clippy::disallowed_types, reason = "operators act in every tailnet")]
 use crate::tailnets::AcrossTailnets;
-use crate::{Credential, Done, Role, State, UserId, tailnets};
+use crate::{Credential, Done, Outcome, Role, State, UserId, tailnets};
 use std::collections::BTreeSet;
 
 /// The people behind a credential of the default tailnet, and the rows of its chain.
@@ -47,6 +47,30 @@ pub(crate) fn forget(txn: &mut Transaction) {
             txn.put::<Issuances>(row.clone(), issuance);
         }
     }
+}
+
+/// Keeps an export from undoing the suspension of operators' credentials.
+pub(crate) fn keep_suspensions(txn: &mut Transaction, replaced: &State) -> Outcome {
+    let mut has_changed = false;
+    let is_operators = |it: &Issuance| !it.operators.is_empty() || !it.operator_issuers.is_empty();
+    for (row, stored) in txn.tables.issuances.clone().iter().filter(|(_, it)| is_operators(it)) {
+        let mut issuance = Issuance::clone(stored);
+        match replaced.tables.issuances.get(row) {
+            Some(current)
+                if current.operators == stored.operators && current.operator_issuers == stored.operator_issuers =>
+            {
+                issuance.former_operators.clone_from(&current.former_operators);
+                issuance.is_exposed |= current.is_exposed;
+            }
+            // The credential was deleted or adopted since, so nothing has tracked the operators of its former secret.
+            _ => issuance.is_exposed = true,
+        }
+        if issuance != **stored {
+            txn.put::<Issuances>(row.clone(), issuance);
+            has_changed = true;
+        }
+    }
+    if has_changed { end_blocked(txn) } else { Ok(Done::Nothing) }
 }
 
 /// Returns the hosted tailnets with credentials whose secrets an operator may know.
@@ -101,7 +125,7 @@ fn edit(root: &mut Transaction, user: UserId, change: &dyn Fn(&mut Issuance)) {
     edit_where(root, &|it| it.operators.contains(&user), change);
 }
 
-/// Changes the matching issuances in all hosted tailnets, and revokes the blocked links, which cannot be adopted.
+/// Changes the matching issuances in all hosted tailnets.
 fn edit_where(root: &mut Transaction, matches: &dyn Fn(&Issuance) -> bool, change: &dyn Fn(&mut Issuance)) {
     let ids: Vec<_> = tailnets_with(root, matches).map(State::tailnet_id).collect();
     for id in ids {
@@ -112,15 +136,20 @@ fn edit_where(root: &mut Transaction, matches: &dyn Fn(&Issuance) -> bool, chang
                 change(&mut issuance);
                 txn.put::<Issuances>(row.clone(), issuance);
             }
-            for Asset { id: asset, .. } in assets::select(txn, None, &Issuance::is_blocked) {
-                match asset {
-                    AssetId::Invitation(_) => _ = asset.revoke(txn)?,
-                    AssetId::Share(share) => _ = AssetId::ShareLink(share).revoke(txn)?,
-                    _ => {}
-                }
-            }
-            console::end_invalid(txn);
-            Ok(Done::Nothing)
+            end_blocked(txn)
         });
     }
+}
+
+/// Revokes the blocked links, which cannot be adopted, and closes the blocked sessions.
+fn end_blocked(txn: &mut Transaction) -> Outcome {
+    for Asset { id: asset, .. } in assets::select(txn, None, &Issuance::is_blocked) {
+        match asset {
+            AssetId::Invitation(_) => _ = asset.revoke(txn)?,
+            AssetId::Share(share) => _ = AssetId::ShareLink(share).revoke(txn)?,
+            _ => {}
+        }
+    }
+    console::end_invalid(txn);
+    Ok(Done::Nothing)
 }

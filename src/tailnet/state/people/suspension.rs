@@ -12,7 +12,9 @@ use crate::credential::console;
 use crate::table::{
     ApiKeys, Directories, FederatedIdentities, Handover, Issuances, OauthClients, PreAuthKeys, Users, Webhooks,
 };
-use crate::{Done, Expiry, Missing, Owner, Refused, Role, SecretHash, State, Time, User, UserConflict, UserId, node};
+use crate::{
+    Done, Expiry, Missing, Node, Owner, Refused, Role, SecretHash, State, Time, User, UserConflict, UserId, node,
+};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -127,13 +129,17 @@ pub fn orphans(state: &State) -> Vec<Orphan> {
     assets::select(state, None, &is_affected).into_iter().filter_map(describe).collect()
 }
 
+/// Returns true if someone who had a user's password may have added this node of theirs. Only admins add WireGuard peers.
+pub fn expires_on_reset(user: &User, node: &Node) -> bool {
+    node.wireguard.is_none() || user.access.role == Role::Admin
+}
+
 /// Ends everything that someone who had a user's password may have created with it.
 pub(super) fn after_reset(txn: &mut Transaction, user: &User) -> Result<(), Refused> {
     for Asset { id, .. } in assets::owned(txn, user) {
         match id {
-            // A WireGuard peer could not log in again.
             AssetId::Node(id) => {
-                if txn.node(id).is_some_and(|it| it.wireguard.is_none() && !it.expired) {
+                if txn.node(id).is_some_and(|it| expires_on_reset(user, it) && !it.expired) {
                     node::apply::set_expiry(txn, id, Expiry::Now)?;
                 }
             }

@@ -270,7 +270,10 @@ fn import(
         copy_replicas(txn);
         session::close_where(txn, |_| true);
         match &existing {
-            Some(replaced) => keep_from(replaced, txn),
+            Some(replaced) => {
+                keep_from(replaced, txn);
+                operators::keep_suspensions(txn, replaced)?;
+            }
             None => operators::forget(txn),
         }
         sharing::match_other_sides(txn, &others, existing.as_deref());

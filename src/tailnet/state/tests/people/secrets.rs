@@ -185,6 +185,31 @@ fn reset_makes_the_persons_nodes_log_in_again() {
 }
 
 #[test]
+fn reset_expires_wireguard_peers_that_the_person_could_add() {
+    for role in [Role::Member, Role::Admin] {
+        let mut world = World::new();
+        set_role(&mut world, BOB, role);
+        let peer = WireguardPeer {
+            name: "gateway".into(),
+            public_key: NodeKey([8; 32]),
+            owner: Owner::User(BOB),
+            endpoints: Vec::new(),
+            hostinfo: hostinfo("gateway"),
+            settings: Wireguard::default(),
+            v4_pools: Vec::new(),
+        };
+        let put =
+            || Command::PutWireguardPeers { peers: vec![peer.clone()], replace: true, seed: 0, policy_version: 0 };
+        let is_expired = |world: &World| world.state.node_by_name("gateway").unwrap().expired;
+        world.ok(put());
+        reset(&mut world, "bob");
+        assert_eq!(is_expired(&world), role == Role::Admin);
+        world.ok(put());
+        assert!(!is_expired(&world));
+    }
+}
+
+#[test]
 fn destinations_are_suspended_until_they_are_adopted() {
     let endings: [fn(&mut World); 4] = [
         |world| _ = world.ok(Command::SetUserDisabled { user: BOB, disabled: true }),
@@ -232,6 +257,30 @@ fn operators_credentials_in_hosted_tailnets_follow_their_rights() {
         let valid = keys.map(|id| Credential::ApiKey(id, Role::Admin).is_valid(acme(&world), world.now));
         assert_eq!(valid, [!disabled, true]);
         assert_eq!(suspension::orphans(acme(&world)).len(), usize::from(disabled));
+    }
+}
+
+#[test]
+fn older_export_keeps_a_former_operators_credentials_suspended() {
+    use crate::lifecycle::{ACME, acme, host, write};
+    use quorumscale_state::tailnets::{PackedTailnet, TailnetEdit};
+    for (disabled, is_deleted) in [(false, false), (true, false), (true, true)] {
+        let mut world = World::new();
+        set_role(&mut world, BOB, Role::Admin);
+        let own = Credential::ApiKey(api_key(&mut world, None, "bob"), Role::Admin);
+        host(&mut world);
+        let (prefix, hash, owner) = ("bob".to_owned(), SecretHash::of("secret"), String::new());
+        let create = Command::CreateApiKey { owner, prefix, hash, expiration: None, role: Role::Admin, user: None };
+        let envelope = Envelope { caller: Caller::operator(Some(own)), ..Envelope::from(create) };
+        let Ok(Done::ApiKey(key)) = write(&mut world, ACME, envelope) else { panic!("not a key") };
+        let content = PackedTailnet::of(acme(&world));
+        write(&mut world, TailnetId::DEFAULT, Command::SetUserDisabled { user: BOB, disabled }).unwrap();
+        if is_deleted {
+            write(&mut world, ACME, Command::DeleteApiKey { id: key.id }).unwrap();
+        }
+        let import = TailnetEdit::Import { content, sealed_key: String::new(), name: None, replace: true };
+        write(&mut world, TailnetId::DEFAULT, Command::Tailnet(import)).unwrap();
+        assert_eq!(Credential::ApiKey(key.id, Role::Admin).is_valid(acme(&world), world.now), !disabled);
     }
 }
 
