@@ -41,7 +41,7 @@ fn every_target_flag_can_be_an_argument() {
         }
         let required = command
             .get_arguments()
-            .filter(|arg| arg.is_required_set() || ["routes", "tags"].contains(&arg.get_id().as_str()));
+            .filter(|arg| arg.is_required_set() || ["routes", "tags", "events"].contains(&arg.get_id().as_str()));
         let others = required.filter_map(|arg| arg.get_long()).filter(|long| !targets.contains(long));
         let others: String = others.map(|long| format!(" --{long} 9")).collect();
         let values: Vec<_> = (1..=targets.len()).map(|number| number.to_string()).collect();
