@@ -549,7 +549,13 @@ async fn onboarding_and_offboarding() {
         cluster.create_user(1, name);
     }
     cluster.cli(1, "preauthkeys create --user 1 --reusable");
-    Page::open("docs/guides/accounts.md").with(&cluster).finish().await;
+    let mut page = Page::open("docs/guides/accounts.md").with(&cluster);
+    page.run_until("quorumscale users test-email").await;
+    let server = crate::support::smtp::MailServer::start().await;
+    cluster.cli(1, &server.setup);
+    page.fill("ADDRESS", "admin@example.com");
+    page.finish().await;
+    assert_eq!(server.count("RCPT TO:<admin@example.com>"), 1);
 }
 
 #[tokio::test(flavor = "multi_thread")]
