@@ -187,7 +187,8 @@ class Search {
     // Enter must not open a result of the text as it was a moment ago.
     this.#update();
     const text = this.#text;
-    if (!step && !this.#hasMoved) await this.#ready;
+    // An arrow key waits only if there is nothing to select yet.
+    if (step ? this.#options().length === 0 : !this.#hasMoved) await this.#ready;
     if (!this.#dialog.open || text !== this.#text) return;
     const options = this.#options();
     const option = options.at(
