@@ -12,7 +12,7 @@ pub(super) const EXAMPLES: &[&str] = &[
     "groups create support",
     "groups add-members support alice",
     "groups add-members support bob --for 7d",
-    "groups remove-members support alice",
+    "groups remove-members support alice bob",
     "groups delete support",
 ];
 
