@@ -36,9 +36,9 @@ RUN if grep -qF 'This console was built without its npm packages.' /usr/local/bi
       echo "the binary lacks the console's policy editor: install Node.js and npm, and build it again" >&2; exit 1; \
     fi
 
-FROM rust:1.95-bookworm AS build
+FROM rust:1.100-bookworm AS build
 # Node.js builds the console's policy editor.
-COPY --from=node:22-bookworm-slim /usr/local /opt/node
+COPY --from=node:26-bookworm-slim /usr/local /opt/node
 ENV PATH=$PATH:/opt/node/bin QUORUMSCALE_CONSOLE_BUNDLE=required
 WORKDIR /src
 COPY . .

@@ -93,7 +93,6 @@ npm_install() (
   # CI lints and builds at the same time.
   exec 9<"$directory/package-lock.json"
   flock 9
-  have npm || apt_install nodejs npm
   ! cmp -s "$directory/package-lock.json" "$directory/node_modules/.installed" || return 0
   say "installing the npm packages of $1"
   npm ci --prefix "$directory" --ignore-scripts --no-audit --no-fund >&2 || die "npm could not install the packages in $1"

@@ -15,7 +15,7 @@ jobs:
   check:
     runs-on: ubuntu-latest
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       # The suites create network namespaces, loop devices and containers.
       options: --privileged
     env:
@@ -28,6 +28,9 @@ jobs:
       - uses: actions/setup-go@v5
         with:
           go-version-file: tests/clients/go.mod
+      - uses: actions/setup-node@v5
+        with:
+          node-version-file: tests/console/package.json
       - uses: mamba-org/setup-micromamba@v2
       # Keeps the list of due suites, the last commit that passed, and the builds that never change.
       - uses: actions/cache@v4

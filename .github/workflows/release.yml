@@ -12,7 +12,7 @@ jobs:
   check:
     runs-on: ubuntu-latest
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       # The suites create network namespaces, loop devices and containers.
       options: --privileged
     steps:
@@ -23,6 +23,9 @@ jobs:
       - uses: actions/setup-go@v5
         with:
           go-version-file: tests/clients/go.mod
+      - uses: actions/setup-node@v5
+        with:
+          node-version-file: tests/console/package.json
       - uses: mamba-org/setup-micromamba@v2
       - name: make test, make check-all
         run: |
@@ -34,7 +37,7 @@ jobs:
     runs-on: ubuntu-latest
     # Build on the oldest supported Debian release, so that the binary runs with its glibc and all newer ones.
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       # The training workload for profile-guided optimization creates network namespaces.
       options: --privileged
     steps:
@@ -42,6 +45,9 @@ jobs:
       - uses: actions/setup-go@v5
         with:
           go-version-file: tests/clients/go.mod
+      - uses: actions/setup-node@v5
+        with:
+          node-version-file: tests/console/package.json
       - name: Check that the tag matches the version
         run: grep -qx "version = \"${GITHUB_REF_NAME#v}\"" Cargo.toml
       - name: make release

@@ -50,7 +50,7 @@ impl Choices {
     /// Reads the files that flags name. If `asks` is true, also asks for the domain and the provider.
     pub(super) fn complete(&self, context: &mut Context<'_>, asks: bool) -> Result<HttpsSetup, Error> {
         let mut ask = |given: &Option<String>, question: &str| {
-            given.clone().or_else(|| context.terminal.ask(Some(question).filter(|_| asks)?)).unwrap_or_default()
+            given.clone().or_else(|| context.terminal.ask(asks.then_some(question)?)).unwrap_or_default()
         };
         let method = ask(
             &self.dns_provider,

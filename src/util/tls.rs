@@ -1,4 +1,4 @@
-//! The cryptography of public TLS listeners, and the certificates that outgoing connections trust.
+//! The cryptography of TLS connections, and the certificates that outgoing connections trust.
 
 use crate::certificate::CertificateFields;
 use crate::certificate_verifier::CertificateVerifier;
@@ -25,9 +25,10 @@ const SYSTEM_BUNDLES: [&str; 5] = [
     "/etc/ssl/cert.pem",
 ];
 
-/// Returns the provider for listeners. Recent clients offer a post-quantum key share first, and declining it would cost
-/// them a round trip.
-pub fn server_provider() -> Arc<CryptoProvider> {
+/// Returns the cryptography for every TLS connection. It prefers a post-quantum key exchange, which keeps recorded
+/// traffic secret. Recent clients offer that key share first, and declining it would also cost them a round trip.
+pub fn provider() -> Arc<CryptoProvider> {
+    #[expect(deprecated, reason = "ring lacks a post-quantum key exchange, which is added here")]
     let mut provider = ring::default_provider();
     if *IS_FAST {
         provider.kx_groups.insert(0, rustls_graviola::kx::X25519MLKEM768);
@@ -58,7 +59,7 @@ impl Default for TrustStore {
         Self {
             roots: webpki_roots::TLS_SERVER_ROOTS.iter().cloned().collect(),
             local: Vec::new(),
-            algorithms: ring::default_provider().signature_verification_algorithms,
+            algorithms: provider().signature_verification_algorithms,
         }
     }
 }
@@ -117,7 +118,7 @@ impl TrustStore {
 
     /// Returns a configuration that verifies servers against this store.
     pub fn client_config(self) -> ClientConfig {
-        ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
+        ClientConfig::builder_with_provider(provider())
             .with_safe_default_protocol_versions()
             .expect("ring should support the default TLS versions")
             .dangerous()
@@ -127,7 +128,7 @@ impl TrustStore {
 
     pub fn verifier(self) -> Arc<CertificateVerifier> {
         Arc::new(CertificateVerifier::with_name(
-            &ring::default_provider(),
+            &provider(),
             Box::new(move |certificate, chain, name, now| self.verify(certificate, chain, name, now)),
         ))
     }
@@ -277,8 +278,7 @@ pub(crate) mod tests {
         let certificate = params.self_signed(&key).unwrap();
         let file = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(&file, certificate.pem()).unwrap();
-        let config =
-            ServerConfig::builder_with_provider(server_provider()).with_safe_default_protocol_versions().unwrap();
+        let config = ServerConfig::builder_with_provider(provider()).with_safe_default_protocol_versions().unwrap();
         let config = config
             .with_no_client_auth()
             .with_single_cert(vec![certificate.der().clone()], key.serialize_der().try_into().unwrap());
@@ -334,11 +334,9 @@ pub(crate) mod tests {
     }
 
     #[tokio::test]
-    async fn listeners_accept_a_post_quantum_key_share() {
+    async fn connections_use_a_post_quantum_key_exchange() {
         let SelfSigned { trust, acceptor, .. } = self_signed(vec![]);
-        let config =
-            ClientConfig::builder_with_provider(server_provider()).with_safe_default_protocol_versions().unwrap();
-        let config = config.dangerous().with_custom_certificate_verifier(trust.verifier()).with_no_client_auth();
+        let config = trust.client_config();
         let (near, far) = tokio::io::duplex(1 << 16);
         let connecting = TlsConnector::from(Arc::new(config)).connect("hooks.test".try_into().unwrap(), near);
         let (client, _server) = tokio::try_join!(connecting, acceptor.accept(far)).unwrap();

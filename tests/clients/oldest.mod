@@ -1,9 +1,7 @@
 // The oldest Tailscale release that the server supports. "tests/clients/build oldest" builds the clients with this file.
 module quorumscale/tests/clients
 
-go 1.26.6
-
-toolchain go1.26.8
+go 1.27.0
 
 require tailscale.com v1.80.3
 

@@ -1,8 +1,6 @@
 module quorumscale/tests/h2spec
 
-go 1.26.6
-
-toolchain go1.26.8
+go 1.27.0
 
 tool github.com/summerwind/h2spec/cmd/h2spec
 

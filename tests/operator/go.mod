@@ -1,8 +1,6 @@
 module quorumscale/tests/operator
 
-go 1.26.6
-
-toolchain go1.26.8
+go 1.27.0
 
 tool (
 	tailscale.com/cmd/containerboot

@@ -33,7 +33,7 @@ async fn fetch(
 ) -> Result<(Reply, CertificateDer<'static>), String> {
     let mut trusted = rustls::RootCertStore::empty();
     trusted.add_parsable_certificates(CertificateDer::pem_slice_iter(roots.as_bytes()).filter_map(Result::ok));
-    let config = rustls::ClientConfig::builder_with_provider(rustls::crypto::ring::default_provider().into())
+    let config = rustls::ClientConfig::builder_with_provider(quorumscale_util::tls::provider())
         .with_safe_default_protocol_versions()
         .expect("ring supports the default TLS versions")
         .with_root_certificates(trusted)

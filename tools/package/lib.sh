@@ -11,7 +11,7 @@ host_server=${QUORUMSCALE_HOST_BINARY:-$server}
 [ -x "$server" ] || die "$server does not exist: run \"make build\" first"
 # src/edge/console/build/bundle.rs embeds this text in place of the bundle.
 ! grep -qaF 'This console was built without its npm packages.' "$server" ||
-  die "$server lacks the console's policy editor: install Node.js 18 or later with npm, and build it again"
+  die "$server lacks the console's policy editor: install Node.js 26 or later with npm, and build it again"
 [ "$(uname -m)" = aarch64 ] && host_architecture=arm64 || host_architecture=amd64
 architecture=${ARCHITECTURE:-$host_architecture}
 version=$(sed -n 's/^version = "\(.*\)"/\1/p' "$root/Cargo.toml" | head -n 1)

@@ -6,7 +6,7 @@ use quorumscale_cluster::ClusterStatus;
 /// Returns the lines of `cluster status` about client access.
 pub(super) fn summary(status: &ClusterStatus, color: bool, program: &str) -> String {
     let Some(access) = &status.client_access else { return String::new() };
-    let highlight = |text: &str, status_color| paint(text, Some(status_color).filter(|_| color));
+    let highlight = |text: &str, status_color| paint(text, color.then_some(status_color));
     let mut text = String::new();
     if let Some(address) = &access.virtual_ip {
         let holder = match access.virtual_ip_holder {

@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 pub(super) fn status(answer: &ClusterAnswer, style: TableStyle, program: &str) -> String {
     let status = &answer.status;
     let (headline, status_color) = headline(answer);
-    let mut text = paint(&headline, Some(status_color).filter(|_| style.color)) + "\n";
+    let mut text = paint(&headline, style.color.then_some(status_color)) + "\n";
     let mut steps = next_steps(status, program);
     if answer.joins_fail.is_some() || answer.joins_degraded.is_some() && steps.is_empty() {
         steps.insert(0, "Next: follow the warning below about the address that clients use.".into());
@@ -40,7 +40,7 @@ pub(super) fn status(answer: &ClusterAnswer, style: TableStyle, program: &str) -
         text += "\n";
     }
     for warning in &status.warnings {
-        text += &format!("{} {warning}\n", paint("Warning:", Some(Color::Yellow).filter(|_| style.color)));
+        text += &format!("{} {warning}\n", paint("Warning:", style.color.then_some(Color::Yellow)));
     }
     text
 }
@@ -224,14 +224,11 @@ pub(super) fn verification(verification: &Verification, style: TableStyle) -> St
             verdict(&replica.differs_on_disk, "as in memory"),
         ]);
     }
-    let mut text = paint(&headline, Some(status_color).filter(|_| style.color)) + "\n\n" + &table.render(style);
+    let mut text = paint(&headline, style.color.then_some(status_color)) + "\n\n" + &table.render(style);
     let problems = replicas.iter().filter_map(|r| Some((r.id, r.problem.as_ref()?)));
     for (n, (id, problem)) in problems.enumerate() {
         let gap = if n == 0 { "\n" } else { "" };
-        text += &format!(
-            "{gap}{} replica {id}: {problem}\n",
-            paint("Warning:", Some(Color::Yellow).filter(|_| style.color))
-        );
+        text += &format!("{gap}{} replica {id}: {problem}\n", paint("Warning:", style.color.then_some(Color::Yellow)));
     }
     text
 }

@@ -141,7 +141,7 @@ fn tls_server() -> (String, String) {
     let created = rcgen::generate_simple_self_signed(["127.0.0.1".to_string()]).unwrap();
     let pem = created.cert.pem();
     let key = rustls_pki_types::PrivateKeyDer::try_from(created.signing_key.serialize_der()).unwrap();
-    let config = rustls::ServerConfig::builder_with_provider(rustls::crypto::ring::default_provider().into())
+    let config = rustls::ServerConfig::builder_with_provider(quorumscale_util::tls::provider())
         .with_safe_default_protocol_versions()
         .unwrap()
         .with_no_client_auth()

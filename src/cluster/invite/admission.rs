@@ -30,9 +30,9 @@ enum Obstacle {
         "replica {id} at {address} has not been added yet: {cause}. If that join was abandoned, run \"cluster \
          revoke-invitation {invitation}\""
     )]
-    NotAdded { id: ReplicaId, address: String, invitation: String, cause: Refusal },
+    NotAdded { id: ReplicaId, address: String, invitation: String, cause: Box<Refusal> },
     #[error("replica {id} was replaced but has not been removed yet: {cause}")]
-    NotRemoved { id: ReplicaId, cause: Refusal },
+    NotRemoved { id: ReplicaId, cause: Box<Refusal> },
     #[error("replica {0} has not been removed yet: the leader changed")]
     NoLongerLeader(ReplicaId),
 }
@@ -111,7 +111,7 @@ impl Admitter {
                     id: *replica,
                     address: address.clone(),
                     invitation: invitation.id.clone(),
-                    cause,
+                    cause: cause.into(),
                 }))
             }
             // This fails until the learner has caught up.
@@ -158,7 +158,7 @@ impl Admitter {
                 Ok(())
             }
             Ok(Err(_)) => Err(Obstacle::NoLongerLeader(id)),
-            Err(cause) => Err(Obstacle::NotRemoved { id, cause }),
+            Err(cause) => Err(Obstacle::NotRemoved { id, cause: cause.into() }),
         }
     }
 

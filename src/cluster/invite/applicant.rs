@@ -221,7 +221,7 @@ impl RequestError {
 
 /// Returns a TLS connector that accepts any server certificate signed by the pinned authority.
 fn connector(pin: [u8; 32]) -> Result<TlsConnector, rustls::Error> {
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = quorumscale_util::tls::provider();
     let algorithms = provider.signature_verification_algorithms.all;
     let verifier = CertificateVerifier::new(&provider, move |certificate, chain| {
         verify_authority(pin, algorithms, certificate, chain)

@@ -23,7 +23,7 @@ use tonic::service::Interceptor;
 type Identity = (CertificateDer<'static>, PrivateKeyDer<'static>);
 
 fn intruder(identity: Option<Identity>) -> TlsConnector {
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = quorumscale_util::tls::provider();
     let verifier = CertificateVerifier::new(&provider, |_, _| Ok(()));
     let config = ClientConfig::builder_with_provider(provider)
         .with_protocol_versions(&[&rustls::version::TLS13])

@@ -124,7 +124,7 @@ impl PeerTls {
 impl TlsConfigs {
     fn new(secret: &Secret, roots: Arc<RootCertStore>, id: ReplicaId) -> Result<Self, TlsError> {
         let (authority, issuer) = authority(secret)?;
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = quorumscale_util::tls::provider();
         let (certificate, key) = issue(&issuer, id)?;
         let verifier = WebPkiClientVerifier::builder_with_provider(roots.clone(), provider.clone()).build()?;
         let mut server = ServerConfig::builder_with_provider(provider.clone())

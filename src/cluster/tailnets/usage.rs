@@ -110,7 +110,7 @@ impl Tailnets {
         let ledger = self.0.ledger().clone();
         self.0.serve_call(move |Unwritten| Some(ledger.collect()));
         Box::pin(async move {
-            for interval in 1u64.. {
+            for interval in 1..=u64::MAX {
                 tokio::time::sleep(INTERVAL).await;
                 self.write_usage(interval.is_multiple_of(LAZY_INTERVALS)).await;
             }

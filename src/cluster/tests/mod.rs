@@ -443,7 +443,7 @@ async fn verify_finds_changed_byte_under_load() {
         .map(|id| {
             let cluster = replicas.at(id).clone();
             tokio::spawn(async move {
-                for n in 0.. {
+                for n in 0..u32::MAX {
                     let _ = cluster.write(user(&format!("user{id}-{n}"))).await;
                 }
             })

@@ -95,7 +95,7 @@ impl Certificate {
 
     /// Returns the TLS configuration for [`super::serve_relay`]: TLS 1.2 and 1.3, HTTP/1.1.
     pub fn server_config(&self) -> Result<Arc<rustls::ServerConfig>, CertificateError> {
-        let provider = quorumscale_util::tls::server_provider();
+        let provider = quorumscale_util::tls::provider();
         let mut config = rustls::ServerConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()?
             .with_no_client_auth()
@@ -106,7 +106,7 @@ impl Certificate {
 
     /// Returns the certificate with its key, for a listener that can replace both at once.
     pub fn certified_key(&self) -> Result<rustls::sign::CertifiedKey, CertificateError> {
-        let provider = rustls::crypto::ring::default_provider();
+        let provider = quorumscale_util::tls::provider();
         Ok(rustls::sign::CertifiedKey::from_der(self.chain.clone(), self.key.clone_key(), &provider)?)
     }
 

@@ -4,42 +4,10 @@
 
 use mimalloc::MiMalloc;
 use quorumscale_util::boxed;
-use std::alloc::{GlobalAlloc, Layout};
 use std::time::Duration;
 
 #[global_allocator]
-static ALLOCATOR: Allocator = Allocator;
-
-/// Wraps [`MiMalloc`], which always takes mimalloc's aligned allocation path. Depending on the size, that path is up to
-/// three times slower.
-struct Allocator;
-
-// SAFETY: every mimalloc block is pointer-aligned, and `mi_free` accepts blocks from any mimalloc allocation function.
-unsafe impl GlobalAlloc for Allocator {
-    unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
-        if layout.align() <= align_of::<*mut u8>() {
-            // SAFETY: `mi_malloc` has no preconditions.
-            return unsafe { libmimalloc_sys::mi_malloc(layout.size()) }.cast();
-        }
-        // SAFETY: the caller upholds the `GlobalAlloc` contract.
-        unsafe { MiMalloc.alloc(layout) }
-    }
-
-    unsafe fn alloc_zeroed(&self, layout: Layout) -> *mut u8 {
-        // SAFETY: the caller upholds the `GlobalAlloc` contract.
-        unsafe { MiMalloc.alloc_zeroed(layout) }
-    }
-
-    unsafe fn dealloc(&self, block: *mut u8, layout: Layout) {
-        // SAFETY: the caller upholds the `GlobalAlloc` contract.
-        unsafe { MiMalloc.dealloc(block, layout) }
-    }
-
-    unsafe fn realloc(&self, block: *mut u8, layout: Layout, size: usize) -> *mut u8 {
-        // SAFETY: the caller upholds the `GlobalAlloc` contract.
-        unsafe { MiMalloc.realloc(block, layout, size) }
-    }
-}
+static ALLOCATOR: MiMalloc = MiMalloc;
 
 /// Returns free memory to the OS immediately. Otherwise, most of it is returned a second after it is freed.
 pub fn give_back() {

@@ -50,7 +50,7 @@ mod tests {
 
     /// Returns a hello that is padded with 200 bytes for each of `protocols`, in records of `record_size` bytes.
     fn hello(name: &'static str, protocols: usize, record_size: usize) -> Vec<u8> {
-        let mut config = rustls::ClientConfig::builder_with_provider(rustls::crypto::ring::default_provider().into())
+        let mut config = rustls::ClientConfig::builder_with_provider(quorumscale_util::tls::provider())
             .with_safe_default_protocol_versions()
             .unwrap()
             .with_root_certificates(rustls::RootCertStore::empty())

@@ -43,7 +43,7 @@ impl ResolvesServerCert for ServedCertificate {
 
 /// Returns a TLS 1.2 and 1.3 acceptor that uses `certificates` and offers HTTP/1.1 and `protocols` through ALPN.
 pub fn acceptor(certificates: Arc<dyn ResolvesServerCert>, protocols: &[&[u8]]) -> TlsAcceptor {
-    let provider = quorumscale_util::tls::server_provider();
+    let provider = quorumscale_util::tls::provider();
     let mut config = rustls::ServerConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
         .expect("ring supports the default TLS versions")

@@ -93,8 +93,8 @@ impl KindHash {
 
     pub fn hash(&self) -> [u8; 32] {
         let mut bytes = [0; 32];
-        for (to, from) in bytes.chunks_exact_mut(8).zip(self.sum) {
-            to.copy_from_slice(&from.to_le_bytes());
+        for (to, from) in bytes.as_chunks_mut().0.iter_mut().zip(self.sum) {
+            *to = from.to_le_bytes();
         }
         bytes
     }
@@ -114,11 +114,7 @@ fn hash(key: &[u8], value: &[u8]) -> [u64; 4] {
 }
 
 fn words(bytes: &[u8; 32]) -> [u64; 4] {
-    let mut words = [0; 4];
-    for (to, from) in words.iter_mut().zip(bytes.chunks_exact(8)) {
-        *to = from.iter().rev().fold(0, |word, byte| word << 8 | u64::from(*byte));
-    }
-    words
+    std::array::from_fn(|index| u64::from_le_bytes(bytes.as_chunks().0[index]))
 }
 
 #[cfg(test)]

@@ -4,6 +4,7 @@
 
 pub mod fuzzing;
 
+use quorumscale_unified_features as _;
 use std::path::Path;
 
 /// Returns the root directory of the repository.

@@ -97,10 +97,7 @@ fn listener(line: &str, servers: &[super::Server]) -> Option<String> {
 fn address(text: &str) -> Option<SocketAddr> {
     let (ip, port) = text.split_once(':')?;
     let words = hex::decode(ip).ok()?;
-    let bytes: Vec<u8> = words
-        .chunks_exact(4)
-        .flat_map(|word| u32::from_be_bytes(word.try_into().unwrap_or_default()).to_ne_bytes())
-        .collect();
+    let bytes: Vec<u8> = words.as_chunks().0.iter().flat_map(|word| u32::from_be_bytes(*word).to_ne_bytes()).collect();
     let ip: IpAddr = match bytes.len() {
         4 => Ipv4Addr::from(<[u8; 4]>::try_from(bytes).ok()?).into(),
         _ => Ipv6Addr::from(<[u8; 16]>::try_from(bytes).ok()?).to_canonical(),

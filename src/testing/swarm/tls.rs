@@ -1,7 +1,7 @@
 //! Opens TLS connections the way that Tailscale 1.106 does for its first attempt to reach a control server.
 
 use super::dialer::Transport;
-use quorumscale_util::tls::{TrustStore, server_provider};
+use quorumscale_util::tls::{TrustStore, provider};
 use rustls::client::Resumption;
 use rustls::crypto::CryptoProvider;
 use rustls::pki_types::ServerName;
@@ -25,7 +25,7 @@ pub(super) async fn connect(
 }
 
 fn config(trusted: TrustStore) -> ClientConfig {
-    let mut provider = CryptoProvider::clone(&server_provider());
+    let mut provider = CryptoProvider::clone(&provider());
     provider.kx_groups.retain(|group| GROUPS.contains(&group.name()));
     // Go prefers this suite on CPUs with AES instructions.
     provider.cipher_suites.sort_by_key(|suite| suite.suite() != CipherSuite::TLS13_AES_128_GCM_SHA256);

@@ -48,7 +48,7 @@ impl Proxies {
         if is_loopback(origin.host) || self.is_exception(&origin) {
             return Ok(None);
         }
-        let proxy = Matcher::builder().all(value).build().intercept(url).map(|server| Proxy { variable, server });
+        let proxy = Matcher::builder().all(value).build_lossy().intercept(url).map(|server| Proxy { variable, server });
         proxy.filter(|proxy| proxy.origin().is_ok()).map(Some).ok_or(RequestError::InvalidProxy(variable))
     }
 

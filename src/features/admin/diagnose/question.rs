@@ -84,7 +84,7 @@ impl Question {
 
 fn split_port(text: &str) -> (&str, Option<&str>) {
     if let Some((address, rest)) = text.strip_prefix('[').and_then(|rest| rest.split_once(']')) {
-        return (address, Some(rest.strip_prefix(':').unwrap_or(rest)).filter(|_| !rest.is_empty()));
+        return (address, (!rest.is_empty()).then(|| rest.strip_prefix(':').unwrap_or(rest)));
     }
     match text.rsplit_once(':') {
         Some((host, port)) if host != "svc" && text.parse::<IpAddr>().is_err() => (host, Some(port)),

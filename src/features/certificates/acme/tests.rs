@@ -71,7 +71,7 @@ impl Acme {
     async fn serves(&self, trusted: &CertificateDer<'static>) -> bool {
         let mut roots = rustls::RootCertStore::empty();
         roots.add(trusted.clone()).unwrap();
-        let client = rustls::ClientConfig::builder_with_provider(rustls::crypto::ring::default_provider().into())
+        let client = rustls::ClientConfig::builder_with_provider(quorumscale_util::tls::provider())
             .with_safe_default_protocol_versions()
             .unwrap()
             .with_root_certificates(roots)

@@ -3,7 +3,7 @@
 use super::MacAddress;
 use super::netlink::{Netlink, malformed};
 use ipnet::IpNet;
-use netlink_packet_core::{DefaultNla, Emitable, NLM_F_ACK, NLM_F_CREATE, NLM_F_DUMP, NLM_F_REPLACE, NlasIterator};
+use netlink_packet_core::{DefaultNla, NLM_F_ACK, NLM_F_CREATE, NLM_F_DUMP, NLM_F_REPLACE, Nla, NlasIterator};
 use std::io;
 use std::net::IpAddr;
 use std::time::Duration;
@@ -43,9 +43,8 @@ fn parse_address(payload: &[u8]) -> Option<Address> {
         _ => None,
     };
     let (mut local, mut address, mut seconds) = (None, None, u32::MAX);
-    for attribute in NlasIterator::new(attributes) {
-        let attribute = attribute.ok()?;
-        match attribute.kind() {
+    for attribute in NlasIterator::new(attributes).ok()? {
+        match attribute.kind_bare() {
             libc::IFA_LOCAL => local = ip(attribute.value()),
             libc::IFA_ADDRESS => address = ip(attribute.value()),
             libc::IFA_CACHEINFO => seconds = word(attribute.value(), 1)?,
@@ -62,7 +61,7 @@ pub(super) fn by_index(index: u32) -> io::Result<Option<Interface>> {
 }
 
 pub(super) fn by_name(name: &str) -> io::Result<Option<Interface>> {
-    find(&[vec![0; LINK_HEADER], attribute(libc::IFLA_IFNAME, format!("{name}\0").into())].concat())
+    find(&[vec![0; LINK_HEADER], attribute(libc::IFLA_IFNAME, format!("{name}\0").into())?].concat())
 }
 
 /// Returns true if any interface of this machine has the MAC address.
@@ -83,9 +82,8 @@ fn parse_interface(payload: &[u8]) -> io::Result<Interface> {
     let (index, flags) = word(payload, 1).zip(word(payload, 2)).ok_or(io::ErrorKind::InvalidData)?;
     let is_ethernet = payload[2..4] == libc::ARPHRD_ETHER.to_ne_bytes();
     let mut interface = Interface { index, name: String::new(), mac: None, is_up: flags & UP == UP };
-    for attribute in NlasIterator::new(payload.get(LINK_HEADER..).unwrap_or_default()) {
-        let attribute = attribute.map_err(malformed)?;
-        match attribute.kind() {
+    for attribute in NlasIterator::new(payload.get(LINK_HEADER..).unwrap_or_default()).map_err(malformed)? {
+        match attribute.kind_bare() {
             libc::IFLA_IFNAME => interface.name = String::from_utf8_lossy(attribute.value()).replace('\0', ""),
             libc::IFLA_ADDRESS if is_ethernet => {
                 interface.mac = attribute.value().try_into().ok().map(MacAddress);
@@ -102,37 +100,36 @@ fn parse_interface(payload: &[u8]) -> io::Result<Interface> {
 /// prefix prevents that for IPv4, and a preferred lifetime of zero for IPv6.
 pub(super) fn add(interface: u32, address: IpAddr, lifetime: Duration) -> io::Result<()> {
     let valid = u32::try_from(lifetime.as_secs()).map_err(io::Error::other)?;
-    let mut message = host_address(interface, address);
-    message.extend(attribute(libc::IFA_CACHEINFO, words([0, valid, 0, 0])));
+    let mut message = host_address(interface, address)?;
+    message.extend(attribute(libc::IFA_CACHEINFO, words([0, valid, 0, 0]))?);
     if address.is_ipv6() {
         // The caller has probed already, and the kernel's duplicate address detection would take another second.
-        message.extend(attribute(libc::IFA_FLAGS, words([libc::IFA_F_NODAD | libc::IFA_F_NOPREFIXROUTE])));
+        message.extend(attribute(libc::IFA_FLAGS, words([libc::IFA_F_NODAD | libc::IFA_F_NOPREFIXROUTE]))?);
     }
     request(libc::RTM_NEWADDR, NLM_F_ACK | NLM_F_CREATE | NLM_F_REPLACE, &message).map(drop)
 }
 
 pub(super) fn remove(interface: u32, address: IpAddr) -> io::Result<()> {
-    match request(libc::RTM_DELADDR, NLM_F_ACK, &host_address(interface, address)) {
+    match request(libc::RTM_DELADDR, NLM_F_ACK, &host_address(interface, address)?) {
         // It has just expired.
         Err(error) if error.kind() == io::ErrorKind::AddrNotAvailable => Ok(()),
         result => result.map(drop),
     }
 }
 
-fn host_address(interface: u32, address: IpAddr) -> Vec<u8> {
+fn host_address(interface: u32, address: IpAddr) -> io::Result<Vec<u8>> {
     let (family, prefix_len, octets) = match address {
         IpAddr::V4(address) => (libc::AF_INET, 32, address.octets().to_vec()),
         IpAddr::V6(address) => (libc::AF_INET6, 128, address.octets().to_vec()),
     };
     let [local, address] = [libc::IFA_LOCAL, libc::IFA_ADDRESS].map(|kind| attribute(kind, octets.clone()));
-    [vec![family as u8, prefix_len, 0, 0], words([interface]), local, address].concat()
+    Ok([vec![family as u8, prefix_len, 0, 0], words([interface]), local?, address?].concat())
 }
 
-fn attribute(kind: u16, value: Vec<u8>) -> Vec<u8> {
-    let attribute = DefaultNla::new(kind, value);
-    let mut bytes = vec![0; attribute.buffer_len()];
-    attribute.emit(&mut bytes);
-    bytes
+fn attribute(kind: u16, value: Vec<u8>) -> io::Result<Vec<u8>> {
+    let mut bytes = Vec::new();
+    DefaultNla::new(kind, value).emit(&mut bytes).map_err(io::Error::other)?;
+    Ok(bytes)
 }
 
 fn word(bytes: &[u8], index: usize) -> Option<u32> {

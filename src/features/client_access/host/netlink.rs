@@ -1,11 +1,10 @@
 //! Sends netlink requests to the kernel.
 
-use netlink_packet_core::{NLM_F_REQUEST, NLMSG_DONE, NLMSG_ERROR, NetlinkBuffer};
+use netlink_packet_core::{DefaultMessage, Emitable, NLM_F_REQUEST, NetlinkBuffer, NetlinkMessage};
 use socket2::{Domain, Protocol, Socket, Type};
 use std::io::{self, Read};
 use std::time::Duration;
 
-const HEADER_LEN: usize = 16;
 /// The largest datagram that the kernel sends in a dump.
 const BUFFER_LEN: usize = 32 * 1024;
 const TIMEOUT: Duration = Duration::from_secs(1);
@@ -23,12 +22,10 @@ impl Netlink {
     /// Returns the payloads of the responses. `flags` must include `NLM_F_ACK` or `NLM_F_DUMP`, so that the kernel marks
     /// their end.
     pub(super) fn request(&mut self, kind: u16, flags: u16, payload: &[u8]) -> io::Result<Vec<Vec<u8>>> {
-        let mut message = [&[0; HEADER_LEN][..], payload].concat();
-        let length = u32::try_from(message.len()).map_err(io::Error::other)?;
-        let mut header = NetlinkBuffer::new(&mut message[..]);
-        header.set_length(length);
-        header.set_message_type(kind);
-        header.set_flags(NLM_F_REQUEST | flags);
+        let mut request = NetlinkMessage::from(DefaultMessage::new(kind, payload.to_vec()));
+        request.header.flags = NLM_F_REQUEST | flags;
+        let mut message = Vec::new();
+        request.emit(&mut message).map_err(io::Error::other)?;
         self.0.send(&message)?;
 
         let (mut responses, mut buffer) = (Vec::new(), vec![0; BUFFER_LEN]);
@@ -39,8 +36,8 @@ impl Netlink {
             };
             let mut rest = &buffer[..received];
             while !rest.is_empty() {
-                let response = NetlinkBuffer::new_checked(rest).map_err(malformed)?;
-                if matches!(response.message_type(), NLMSG_DONE | NLMSG_ERROR) {
+                let response = NetlinkBuffer::new(rest).map_err(malformed)?;
+                if matches!(response.message_type().into(), libc::NLMSG_DONE | libc::NLMSG_ERROR) {
                     return match response.payload().first_chunk().map_or(0, |code| i32::from_ne_bytes(*code)) {
                         0 => Ok(responses),
                         code => Err(io::Error::from_raw_os_error(-code)),

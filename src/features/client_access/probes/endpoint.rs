@@ -23,7 +23,7 @@ const MAX_ADDRESSES: usize = 16;
 /// Accepts any certificate, so that callers can examine it. Probes carry no secrets, and clients may trust a CA that this
 /// host doesn't.
 pub static PROBE_TLS: LazyLock<TlsConnector> = LazyLock::new(|| {
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = quorumscale_util::tls::provider();
     let verifier = Arc::new(CertificateVerifier::new(&provider, |_, _| Ok(())));
     let builder = rustls::ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
     let builder = builder.expect("ring supports the default protocol versions");

@@ -87,7 +87,7 @@ fn listed<'a>(entries: impl Iterator<Item = &'a String>) -> Vec<String> {
 }
 
 fn names_of(user: &User) -> impl Iterator<Item = String> {
-    let name = Some(&user.name).filter(|_| !user.has_unverified_address_as_name());
+    let name = (!user.has_unverified_address_as_name()).then_some(&user.name);
     name.into_iter()
         .chain([&user.email, &user.provider_id])
         .filter(|name| !name.is_empty())

@@ -52,7 +52,7 @@ impl State {
         if !node.expired && self.is_active() {
             return node.last_seen;
         }
-        let opened = self.tables.sessions.range(session_range(node.id)).map(|(_, time)| Time::clone(time)).max();
+        let opened = self.tables.sessions.range(session_range(node.id)).map(|(_, time)| **time).max();
         let online_until = if node.expired { node.expiry } else { Some(self.clock()) };
         node.last_seen.max(opened).max(opened.and(online_until))
     }

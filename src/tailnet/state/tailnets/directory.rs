@@ -46,7 +46,7 @@ impl Directory {
     /// Splits the stored key of a hosted record into its tailnet and its key there.
     pub fn split_key(key: &[u8]) -> Option<(TailnetId, &[u8])> {
         let (id, rest) = key.strip_prefix(&[ROW_PREFIX])?.split_at_checked(8)?;
-        Some((TailnetId(u64::read(id)?), rest)).filter(|_| !rest.is_empty())
+        (!rest.is_empty()).then_some((TailnetId(u64::read(id)?), rest))
     }
 
     pub fn len(&self) -> usize {

@@ -23,7 +23,7 @@ import { requestsToDecide } from "../account/access.js";
 const PAGE_SIZE = 50;
 
 const pending = { machines: 0, people: 0 };
-/** @type {(kind: keyof pending, total: number) => void} */
+/** @type {(kind: keyof typeof pending, total: number) => void} */
 const setPending = (kind, total) => {
   pending[kind] = total;
   showPending(pending.machines + pending.people);
