@@ -7,7 +7,7 @@ use crate::error::OperationError;
 use quorumscale_cluster::WriteContext;
 use quorumscale_config::settings::{Access, Setting};
 use quorumscale_dns::Certificates;
-use quorumscale_settings::{ChangeError, Changes, Consequences, Imported};
+use quorumscale_settings::{ChangeError, ChangeProblem, Changes, Consequences, Imported};
 use quorumscale_state::State as View;
 use quorumscale_state::tailnets::SettingScope;
 
@@ -26,13 +26,23 @@ pub async fn change(
     if changes.settings().any(|setting| setting.key == BASE_DOMAIN) {
         check_domain_change(options, principal, &*options.cluster.linearizable().await?, changes)?;
     }
-    if changes.settings().any(|setting| setting.key.starts_with("oidc")) {
-        let view = options.cluster.linearizable().await?;
-        refuse_own_lockout(options, principal, &view, changes)?;
-        refuse_last_demotion(options, principal, &view, changes)?;
+    let changes_oidc = changes.settings().any(|setting| setting.key.starts_with("oidc"));
+    if changes_oidc {
+        refuse_own_lockout(options, principal, &*options.cluster.linearizable().await?, changes)?;
     }
-    let complete = |view: &View| nameservers::replacing_added(&options.settings, view, changes);
-    Ok(options.settings.update(&ctx, &complete).await)
+    // This runs again if another admin changes the settings first.
+    let complete = |view: &View| {
+        if changes_oidc && let Some(name) = demoted_last_admin(options, principal, view, changes) {
+            return Err(ChangeError::Invalid(vec![ChangeProblem::LastAdmin(name)]));
+        }
+        nameservers::replacing_added(&options.settings, view, changes)
+    };
+    match options.settings.update(&ctx, &complete).await {
+        Err(ChangeError::Invalid(problems)) if matches!(problems[..], [ChangeProblem::LastAdmin(_)]) => {
+            Err(refusal(ChangeError::Invalid(problems)))
+        }
+        result => Ok(result),
+    }
 }
 
 /// Refuses a change that ends the caller's own access, so that someone always remains who can undo it.
@@ -54,24 +64,13 @@ fn refuse_own_lockout(
     }
 }
 
-/// Refuses a change by which the last admin would lose their own role.
-fn refuse_last_demotion(
-    options: &Options,
-    principal: &Principal,
-    view: &View,
-    changes: &Changes,
-) -> Result<(), OperationError> {
-    let Some(user) = principal.user(view).and_then(|id| view.user(id)) else { return Ok(()) };
+/// Returns the caller's name if they are the last admin and the change would demote them.
+fn demoted_last_admin(options: &Options, principal: &Principal, view: &View, changes: &Changes) -> Option<String> {
+    let user = view.user(principal.user(view)?)?;
     // An invalid change gets its own error when it is applied.
-    let Ok(after) = options.settings.config_after(view, changes) else { return Ok(()) };
-    if !quorumscale_oidc::demotes_last_admin(view, user, &after.oidc) {
-        return Ok(());
-    }
-    Err(OperationError::conflict(format!(
-        "this change would demote you, and {} is the last admin who can sign in: keep your entry in oidc.roles.admin \
-         until another admin has signed in",
-        user.name
-    )))
+    let after = options.settings.config_after(view, changes).ok()?;
+    let before = options.settings.config(view);
+    quorumscale_oidc::demotes_last_admin(view, user, &before.oidc, &after.oidc).then(|| user.name.clone())
 }
 
 /// Returns the consequences of a change that an admin should confirm first.

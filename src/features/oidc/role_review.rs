@@ -50,10 +50,13 @@ pub async fn revoke_unlisted_roles(cluster: &Cluster, providers: &[Oidc]) -> Res
 
 /// Returns true if `providers` would take the admin role from `user` and leave no admin who can sign in. The removal of
 /// the user's provider doesn't count, because the admins of its replacement can log in only afterward.
-pub fn demotes_last_admin(state: &State, user: &User, providers: &[Oidc]) -> bool {
-    let remains_admin = |user: &User| {
-        let is_assigned = || person(state, user.id).roles.is_some_and(|roles| roles.assigned == Role::Admin);
-        state.can_administer(user) && (lower_role(state, user, providers).is_none() || is_assigned())
+pub fn demotes_last_admin(state: &State, user: &User, current: &[Oidc], providers: &[Oidc]) -> bool {
+    let remains_admin = |admin: &User| {
+        let is_assigned = || person(state, admin.id).roles.is_some_and(|roles| roles.assigned == Role::Admin);
+        let is_listed = |rules: &[Oidc]| lower_role(state, admin, rules).is_none();
+        // Roles are lowered after the settings are written, so an admin whom `current` omits is about to be demoted.
+        let keeps_role = is_listed(providers) && (admin.id == user.id || is_listed(current));
+        state.can_administer(admin) && (keeps_role || is_assigned())
     };
     state.can_administer(user)
         && providers.iter().any(|rules| is_from(&user.provider_id, &rules.issuer))

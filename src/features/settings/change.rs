@@ -52,6 +52,11 @@ pub enum ChangeProblem {
     BaseDomainRemoved,
     #[error("clients need a relay, and this replica's built-in relay is disabled: keep derp.urls or derp.map")]
     LastRelayRemoved,
+    #[error(
+        "this change would demote you, and {0} is the last admin who can sign in: keep your entry in oidc.roles.admin \
+         until another admin has signed in"
+    )]
+    LastAdmin(String),
     /// Every attempt conflicted with a concurrent change.
     #[error("the settings were changed concurrently: try again")]
     Contention,

@@ -193,5 +193,9 @@ async fn last_admin_cannot_remove_their_group_from_the_roles() {
     assert!(response.status == 409 && response.text.contains("last admin"), "{}", response.text);
     key.ok(&api, "PATCH", "/settings", admins(&["it", "ops"])).await;
     sign_in_as_admin("erin", "it").await;
+    let erin = world.api_key(json!({"owner": "erin"})).await;
     key.ok(&api, "PATCH", "/settings", admins(&["it"])).await;
+    // Dana's demotion may still be pending, so she doesn't count as the remaining admin.
+    let response = erin.call(&api, "PATCH", "/settings", admins(&["ops"])).await;
+    assert!(response.status == 409 && response.text.contains("last admin"), "{}", response.text);
 }
