@@ -90,9 +90,10 @@ async fn client_follows_changes_to_its_node_and_user() {
 
     cluster.refuses(1, "nodes expire -i 1 --enable --disable", "use only one of them");
     cluster.refuses(1, "nodes rename -i 1 desk --reset", "use only one of them");
-    cluster.refuses(1, "policy preview 100.80.0.7", "use IP:PORT");
+    cluster.refuses(1, "policy preview nobody", "use IP:PORT");
     cluster.set_policy(1, r#"{"grants": [{"src": ["alice@"], "dst": ["autogroup:self"], "ip": ["22"]}]}"#);
     assert!(cluster.cli(1, "policy preview alice").contains("autogroup:self:22"));
+    assert!(cluster.cli(1, "policy preview 100.80.0.7").contains("autogroup:self:22"));
     assert_eq!(cluster.cli(1, "policy preview 100.80.0.7:80"), "No rule applies to 100.80.0.7:80");
 
     post("/device/1/expire", Value::Null).await;

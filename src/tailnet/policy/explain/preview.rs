@@ -155,15 +155,14 @@ impl Target {
     }
 
     fn named(explainer: &mut Explainer, text: &str) -> Result<Self, ExplainError> {
-        if text.parse::<IpAddr>().is_ok() {
-            return Err(ExplainError::Question(format!("{text:?} has no port")));
-        }
-        if find_user(explainer.state, text)?.is_some() {
+        // The last group of an IPv6 address is not a port.
+        let is_address = text.parse::<IpAddr>().is_ok();
+        if !is_address && find_user(explainer.state, text)?.is_some() {
             return Self::of(explainer, &PreviewSubject::User(text.into()));
         }
         let (subjects, port) = match read_destination(text, 6) {
-            Ok((name, port)) => (explainer.destinations(&name, &mut Vec::new())?, Some(port)),
-            Err(_) => (explainer.subjects(text, &mut Vec::new())?, None),
+            Ok((name, port)) if !is_address => (explainer.destinations(&name, &mut Vec::new())?, Some(port)),
+            _ => (explainer.subjects(text, &mut Vec::new())?, None),
         };
         if let Some((service, port)) = explainer.service.as_ref().zip(port) {
             return Ok(Self::of_service(explainer.state, &service.name, None, port));
