@@ -12,7 +12,7 @@ use futures::{StreamExt, TryStreamExt, stream};
 use jiff::civil::Date;
 use jiff::tz::TimeZone;
 use jiff::{Timestamp, ToSpan};
-use quorumscale_recorder::{Archive, ArchiveError, Progress, RecordingId, RecordingName, Summary};
+use quorumscale_recorder::{Archive, ArchiveError, DamageCheck, Progress, RecordingId, RecordingName, Summary};
 use quorumscale_tailcfg::one_line;
 use serde::Serialize;
 use std::io::ErrorKind;
@@ -135,12 +135,13 @@ fn table(entries: &[Entry]) -> Table {
     let mut table = Table::new(&["ID", "User", "From", "Login", "State", "Command"]);
     for Entry { id, state, summary, .. } in entries {
         let tags = summary.src_node_tags.join(", ");
+        let state = if summary.is_damaged { "damaged" } else { *state };
         table.row(vec![
             id.into(),
             cell(if tags.is_empty() { &summary.src_node_user } else { &tags }),
             cell(summary.src_node.split('.').next().unwrap_or_default()),
             cell(&summary.local_user),
-            Cell::good(*state, *state != Progress::Partial.as_str()),
+            Cell::good(state, !summary.is_damaged && state != Progress::Partial.as_str()),
             cell(if summary.command.is_empty() { "(shell)" } else { &summary.command }),
         ]);
     }
@@ -156,16 +157,23 @@ async fn get(context: &mut Context<'_>, args: &Get) -> Result<(), Error> {
     let Some(out) = context.terminal.redirected() else {
         return Err(Error::message("redirect the recording to a file, or pipe it to \"asciinema play -\""));
     };
-    let (archive, mut written) = (archive?, Ok(()));
+    let (archive, mut written, mut check) = (archive?, Ok(()), DamageCheck::default());
+    let name = archive.find(&args.id).await?;
     let write = |part: &[u8]| {
+        check.add(part);
         written = out.write_all(part);
         written.is_ok()
     };
-    archive.read(&archive.find(&args.id).await?, write).await?;
-    match written.and_then(|()| out.flush()) {
-        Err(error) if error.kind() != ErrorKind::BrokenPipe => {
-            Err(Error::message(format!("cannot write the recording: {error}")))
-        }
-        _ => Ok(()),
+    archive.read(&name, write).await?;
+    match written.and_then(|()| out.flush()).map(|()| check.finish(name.progress)) {
+        Ok(0) => Ok(()),
+        Ok(count) => Err(Error::message(format!(
+            "recording {} is damaged: {count} {} cannot be read, so output may be missing. The file was written \
+             unchanged, so you can inspect it in a text editor",
+            args.id,
+            if count == 1 { "line" } else { "lines" }
+        ))),
+        Err(error) if error.kind() == ErrorKind::BrokenPipe => Ok(()),
+        Err(error) => Err(Error::message(format!("cannot write the recording: {error}"))),
     }
 }

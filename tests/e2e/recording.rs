@@ -32,6 +32,27 @@ fn command_errors_name_the_next_step() {
     }
 }
 
+#[test]
+fn commands_report_a_damaged_recording() {
+    const ID: &str = "20260102T150405Z-web-1a2b3c4d";
+    const INTACT: &str = "{\"version\":2}\n[0.1,\"o\",\"hello\"]\n";
+    let dir = tempfile::tempdir().expect("a directory");
+    std::fs::create_dir(dir.path().join("2026-01-02")).expect("a directory");
+    let run = |line: &str| {
+        let mut command = Command::new(tailnet::BINARY);
+        command.args(line.split(' ')).arg("--dir=.").current_dir(&dir).output().expect("the CLI runs")
+    };
+    for (cast, state) in [(INTACT.to_owned(), "complete"), (format!("{INTACT}text\n[0.2,"), "damaged")] {
+        std::fs::write(dir.path().join(format!("2026-01-02/{ID}.cast")), &cast).expect("a file");
+        let list = run("recordings list --until 2026-01-02");
+        assert!(String::from_utf8_lossy(&list.stdout).contains(state), "{list:?}");
+        let get = run(&format!("recordings get {ID}"));
+        let is_reported = String::from_utf8_lossy(&get.stderr).contains("is damaged: 2 lines cannot be read");
+        assert_eq!((get.status.success(), is_reported), (state == "complete", state == "damaged"), "{get:?}");
+        assert_eq!(get.stdout, cast.as_bytes());
+    }
+}
+
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs root for a TUN device"]
 async fn enforced_sessions_are_recorded_or_refused() {

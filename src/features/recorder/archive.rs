@@ -1,5 +1,6 @@
 //! Lists and reads stored recordings. The recorder itself never serves them, because every recorded node can reach it.
 
+use crate::damage::DamageCheck;
 use crate::header::{MAX_HEADER, Summary};
 use crate::name::{Progress, RecordingId, RecordingName};
 use crate::store;
@@ -14,6 +15,9 @@ use std::path::{Path, PathBuf};
 use tokio::io::AsyncReadExt;
 use tokio::sync::mpsc;
 use tokio_util::io::ReaderStream;
+
+/// The number of bytes that a summary checks for damage. A list has up to 1000 recordings, and each can have gigabytes.
+const CHECKED_BYTES: usize = 256 << 10;
 
 /// A place that holds recordings.
 pub enum Archive {
@@ -57,20 +61,29 @@ impl Archive {
         found.ok_or_else(|| ArchiveError::NotFound(id.clone()))
     }
 
-    /// Returns a recording's header. It is empty if the header is malformed, or if the file has just been moved.
+    /// Returns a recording's header, and checks the start of the file for damage. The fields are empty if the header is
+    /// malformed, or if the file has just been moved.
     pub async fn summary(&self, name: &RecordingName) -> Result<Summary, ArchiveError> {
-        let mut start = Vec::new();
+        let (mut start, mut has_header, mut is_whole) = (Vec::new(), false, true);
         let read = self.read(name, |part| {
             start.extend_from_slice(part);
+            has_header |= part.contains(&b'\n');
             // The recorder adds fields to the header that it received.
-            !part.contains(&b'\n') && start.len() < 2 * MAX_HEADER
+            let limit = if has_header { CHECKED_BYTES } else { 2 * MAX_HEADER };
+            is_whole = start.len() <= limit;
+            is_whole
         });
         match read.await {
-            Err(ArchiveError::Io(_, error)) if error.kind() == io::ErrorKind::NotFound => {}
+            Err(ArchiveError::Io(_, error)) if error.kind() == io::ErrorKind::NotFound => return Ok(Summary::default()),
             other => other?,
         }
+        let mut check = DamageCheck::default();
+        check.add(&start);
+        // A line that the limit cut off is not damaged, unless it is an oversized header.
+        let damaged_lines = if is_whole || !has_header { check.finish(name.progress) } else { check.damaged_lines() };
         let header = start.split(|byte| *byte == b'\n').next().unwrap_or_default();
-        Ok(serde_json::from_slice(header).unwrap_or_default())
+        let summary: Summary = serde_json::from_slice(header).unwrap_or_default();
+        Ok(Summary { is_damaged: damaged_lines > 0, ..summary })
     }
 
     /// Passes a recording to `consume` in parts, until it returns false.
@@ -103,12 +116,12 @@ impl Archive {
     }
 }
 
-/// Sends only the complete lines of an unfinished recording, so that it can be played too. A complete recording is sent
+/// Sends only the complete lines of an active recording, so that it can be played too. Any other recording is sent
 /// as it is, because an unfinished line in it is damage that the reader must see.
 async fn send_file(path: &Path, progress: Progress, sender: mpsc::Sender<Bytes>) -> io::Result<()> {
     let file = tokio::fs::File::open(path).await?.into_std().await;
     let (file, length) = blocking(move || store::end_of_last_line(&file).map(|length| (file, length))).await?;
-    let length = if progress == Progress::Complete { u64::MAX } else { length };
+    let length = if progress == Progress::Active { length } else { u64::MAX };
     let mut parts = ReaderStream::with_capacity(tokio::fs::File::from_std(file).take(length), 64 << 10);
     while let Some(part) = parts.try_next().await? {
         if sender.send(part).await.is_err() {

@@ -29,6 +29,9 @@ pub struct Summary {
     pub src_node_tags: Vec<String>,
     /// Empty if the source is tagged.
     pub src_node_user: String,
+    /// Whether the start of the file has damaged lines. This is determined when the file is read, never by its header.
+    #[serde(skip_deserializing)]
+    pub is_damaged: bool,
 }
 
 /// Validates a header and adds the destination, which clients omit.

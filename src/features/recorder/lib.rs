@@ -12,7 +12,7 @@
 //! | `session`, `header` | Receive one recording |
 //! | `store`, `name` | Keep recordings in a directory, and recover them after a crash |
 //! | `upload` | Moves finished recordings to S3 |
-//! | `archive` | Lists and reads stored recordings |
+//! | `archive`, `damage` | List, read and check stored recordings |
 //!
 //! # Design
 //!
@@ -43,6 +43,7 @@
 #![forbid(unsafe_code)]
 
 mod archive;
+mod damage;
 mod header;
 mod listen;
 mod name;
@@ -56,6 +57,7 @@ mod tests;
 mod upload;
 
 pub use archive::{Archive, ArchiveError};
+pub use damage::DamageCheck;
 use futures::future::BoxFuture;
 pub use header::Summary;
 pub use listen::ListenError;

@@ -217,3 +217,27 @@ fn ids_cannot_contain_paths() {
         assert!(text.parse::<RecordingId>().is_err(), "{text}");
     }
 }
+
+#[tokio::test]
+async fn summary_reports_damage() {
+    let dir = tempfile::tempdir().unwrap();
+    let archive = Archive::Directory(dir.path().into());
+    std::fs::create_dir(dir.path().join("2026-01-02")).unwrap();
+    for (progress, text, is_damaged) in [
+        (Progress::Complete, HEADER.to_owned(), false),
+        (Progress::Complete, format!("{HEADER}{}", EVENT.repeat(50_000)), false),
+        (Progress::Complete, format!("{{\"version\":2,\"isDamaged\":true}}\n{EVENT}"), false),
+        (Progress::Active, String::new(), false),
+        (Progress::Active, format!("{HEADER}[0.2,"), false),
+        (Progress::Partial, format!("{HEADER}[0.2,"), true),
+        (Progress::Complete, format!("{HEADER}[0.2,"), true),
+        (Progress::Complete, format!("{HEADER}text\n{}", EVENT.repeat(50_000)), true),
+        (Progress::Complete, String::new(), true),
+        (Progress::Complete, EVENT.to_owned(), true),
+        (Progress::Complete, "\0".repeat(3 << 20), true),
+    ] {
+        let name = RecordingName { id: "20260102T150405Z-web-1a2b3c4d".parse().unwrap(), progress };
+        std::fs::write(dir.path().join(name.path()), &text).unwrap();
+        assert_eq!(archive.summary(&name).await.unwrap().is_damaged, is_damaged, "{progress:?}: {text:.120}");
+    }
+}

@@ -77,7 +77,8 @@ async fn admin_plays_a_recording() {
     let browser = signed_in(&cluster, 1, "admin").await;
     for (content, lines) in [(format!("{header}\n[0, \"o\", \"cut o"), "1 line"), ("x\ny\n".into(), "2 lines")] {
         std::fs::write(day.join(format!("{id}.cast")), content).expect("a file");
-        open_page(&browser, "#/audit").await;
+        open_page(&browser, "#/recording").await;
+        browser.shows("Damaged", PAGE_TIMEOUT).await;
         open_page(&browser, &format!("#/recording/{id}")).await;
         browser.shows(&format!("{lines} cannot be read"), PAGE_TIMEOUT).await;
     }

@@ -31,9 +31,10 @@ async fn recordings_are_listed_and_each_viewing_is_audited() {
 
     let web = json!({
         "id": WEB, "node": "web", "source": "laptop", "user": "alice", "localUser": "root", "command": "",
-        "startedAt": "2026-01-02T15:04:05Z", "state": "complete",
+        "startedAt": "2026-01-02T15:04:05Z", "state": "complete", "isDamaged": true,
     });
     assert_eq!(list("until=2026-01-08&offset=1").await, json!({"hasStorage": true, "recordings": [web], "total": 2}));
+    assert_eq!(list("until=2026-01-08").await["recordings"][0]["isDamaged"], false, "it is still being written");
     for (query, total) in [("until=2026-01-09", 1), ("until=2026-01-03&node=WE", 1), ("until=2026-01-01", 0)] {
         assert_eq!(list(query).await["total"], total, "{query}");
     }

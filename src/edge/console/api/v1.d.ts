@@ -2111,6 +2111,7 @@ export interface components {
     StoredRecording: {
       command: string;
       id: string;
+      isDamaged: boolean;
       localUser: string;
       node: string;
       source: string;

@@ -73,14 +73,16 @@ struct RecordingList {
     total: usize,
 }
 
-/// A stored recording. The recorder supplies `id`, `node`, `startedAt` and `state`, and the recorded node reports the
-/// other fields.
+/// A stored recording. The recorder supplies `id`, `node`, `startedAt` and `state`, the replica determines
+/// `isDamaged`, and the recorded node reports the other fields.
 #[derive(JsonSchema, Serialize)]
 #[serde(rename_all = "camelCase")]
 struct StoredRecording {
     /// Empty for an interactive shell.
     command: String,
     id: String,
+    /// Whether the first 256 KiB of the file have lines that cannot be played.
+    is_damaged: bool,
     local_user: String,
     /// The name of the destination node.
     node: String,
@@ -126,6 +128,7 @@ async fn describe(archive: &Archive, name: RecordingName) -> Result<StoredRecord
     Ok(StoredRecording {
         command: field(&summary.command),
         id: name.id.to_string(),
+        is_damaged: summary.is_damaged,
         local_user: field(&summary.local_user),
         node: name.id.node().into(),
         source: field(summary.src_node.split('.').next().unwrap_or_default()),

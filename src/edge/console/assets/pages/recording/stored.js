@@ -61,12 +61,12 @@ function filters(onChange) {
 
 /** @param {StoredRecording[]} recordings */
 function rows(recordings) {
-  const cells = recordings.map(({ id, node, localUser, user, source, command, startedAt, state }) => [
+  const cells = recordings.map(({ id, node, localUser, user, source, command, startedAt, state, isDamaged }) => [
     cell(h("strong", {}, node), localUser && `as ${localUser}`),
     cell(user, source && `from ${source}`),
     command ? h("span", { class: "mono wrap" }, command) : h("span", { class: "soft" }, "Shell"),
     dateTime(startedAt),
-    statusDot(...STATES[state]),
+    isDamaged ? statusDot("bad", "Damaged") : statusDot(...STATES[state]),
     linkButton("Play", `#/recording/${id}`, { class: "small", "aria-label": `Play ${id}` }),
   ]);
   return table(["Machine", "User", "Command", "Started", "Status", ""], cells, "No recordings in these seven days.");
