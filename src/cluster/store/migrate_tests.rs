@@ -172,7 +172,7 @@ async fn format_changes_once_every_member_is_upgraded_and_nothing_holds_it() {
         let values = [("upgrade.hold_format".to_owned(), value.map(|it| StoredValue::Text(it.into())))].into();
         let version = replicas.at(1).view().settings_version();
         Some(Command::EditSettings {
-            edit: SettingsEdit { version, values, core: None, removed_nameservers: Vec::new() },
+            edit: SettingsEdit { version, values, core: None, removed_nameservers: Vec::new(), omitted_admins: None },
         })
     };
     assert_eq!(format_after(None).await, PREVIOUS_FORMAT, "no replica has reported its release");

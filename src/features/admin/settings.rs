@@ -35,7 +35,12 @@ pub async fn change(
         if changes_oidc && let Some(name) = demoted_last_admin(options, principal, view, changes) {
             return Err(ChangeError::Invalid(vec![ChangeProblem::LastAdmin(name)]));
         }
-        nameservers::replacing_added(&options.settings, view, changes)
+        // A user command doesn't change the settings version, so the state machine repeats the last-admin check.
+        let omitted = match changes_oidc && view.has_current_rules() {
+            true => Some(quorumscale_oidc::omitted_admins(view, &options.settings.config_after(view, changes)?.oidc)),
+            false => None,
+        };
+        Ok(nameservers::replacing_added(&options.settings, view, changes)?.omitting_admins(omitted))
     };
     match options.settings.update(&ctx, &complete).await {
         Err(ChangeError::Invalid(problems)) if matches!(problems[..], [ChangeProblem::LastAdmin(_)]) => {

@@ -61,7 +61,7 @@ pub use login::{
     CallbackOutcome, CallbackParams, Cookie, Cookies, LoginPurpose, LoginRedirect, PendingRequest, RegisteredMachine,
 };
 pub use provider_report::{report_hosted_providers, report_providers};
-pub use role_review::{are_roles_agreed, demotes_last_admin, revoke_unlisted_roles};
+pub use role_review::{are_roles_agreed, demotes_last_admin, omitted_admins, revoke_unlisted_roles};
 
 use provider::{Provider, ProviderClient};
 use quorumscale_cluster::Cluster;

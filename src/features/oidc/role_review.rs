@@ -63,6 +63,16 @@ pub fn demotes_last_admin(state: &State, user: &User, current: &[Oidc], provider
         && !state.users().any(|other| remains_admin(other))
 }
 
+/// Returns the users who have the admin role from one of `providers`, although its rules no longer grant it.
+pub fn omitted_admins(state: &State, providers: &[Oidc]) -> Vec<UserId> {
+    let is_omitted = |user: &User| {
+        lower_role(state, user, providers).is_some()
+            && stored(state, user).role == Role::Admin
+            && providers.iter().any(|rules| is_from(&user.provider_id, &rules.issuer))
+    };
+    state.users().filter(|user| is_omitted(user)).map(|user| user.id).collect()
+}
+
 fn lower_role(state: &State, user: &User, providers: &[Oidc]) -> Option<Role> {
     if user.provider_id.is_empty() || user.access.role == Role::Member {
         return None;

@@ -9,7 +9,7 @@ use quorumscale_config::settings::{
 };
 use quorumscale_config::{Config, LoadError, key};
 use quorumscale_state::setting_rules::{DnsCounts, Violation};
-use quorumscale_state::{AdminAction, Command, CoreChange, Nameserver, Refused, SettingsEdit, State};
+use quorumscale_state::{AdminAction, Command, CoreChange, Nameserver, Refused, SettingsEdit, State, UserId};
 use serde_json::Value;
 use std::collections::BTreeMap;
 
@@ -23,6 +23,7 @@ pub struct Changes {
     /// Type-checked new values, by key. `None` unsets a value.
     values: BTreeMap<&'static str, (&'static Setting, Option<Value>)>,
     removed_nameservers: Vec<Nameserver>,
+    omitted_admins: Option<Vec<UserId>>,
 }
 
 /// An error returned when a change is not applied.
@@ -118,10 +119,16 @@ impl Changes {
         Self { removed_nameservers, ..self }
     }
 
+    /// Also records the admins whom `oidc.roles` omits afterward, so that they no longer count as remaining admins.
+    pub fn omitting_admins(self, omitted_admins: Option<Vec<UserId>>) -> Self {
+        Self { omitted_admins, ..self }
+    }
+
     /// Adds `other`, except for the settings that are already being changed.
     pub fn or(self, mut other: Self) -> Self {
         other.values.extend(self.values);
         other.removed_nameservers.extend(self.removed_nameservers);
+        other.omitted_admins = self.omitted_admins.or(other.omitted_admins);
         other
     }
 
@@ -285,8 +292,13 @@ impl TailnetSettings {
         let core = core.map(|record| CoreChange { before: (**record).clone(), after: core_settings(&after.config) });
         let removed_nameservers = changes.removed_nameservers.clone();
         let has_effect = !values.is_empty() || !removed_nameservers.is_empty();
-        let edit =
-            SettingsEdit { version: view.settings_version(), values, core: core.map(Box::new), removed_nameservers };
+        let edit = SettingsEdit {
+            version: view.settings_version(),
+            values,
+            core: core.map(Box::new),
+            removed_nameservers,
+            omitted_admins: changes.omitted_admins.clone(),
+        };
         Ok(Plan { edit: has_effect.then_some(edit), before, after })
     }
 

@@ -18,7 +18,8 @@ impl TailnetSettings {
         let values: BTreeMap<_, _> = sealed.collect();
         if !values.is_empty() {
             let version = view.settings_version();
-            let edit = SettingsEdit { version, values, core: None, removed_nameservers: Vec::new() };
+            let edit =
+                SettingsEdit { version, values, core: None, removed_nameservers: Vec::new(), omitted_admins: None };
             self.cluster.write(Command::EditSettings { edit }).await?;
         }
         Ok(())

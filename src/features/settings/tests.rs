@@ -392,7 +392,13 @@ async fn secrets_in_urls_are_not_stored_in_plain_text() {
 
     let values = [("derp.urls".into(), Some(StoredValue::Json(json!([url]).to_string())))].into();
     let version = world.view().settings_version();
-    let edit = quorumscale_state::SettingsEdit { version, values, core: None, removed_nameservers: Vec::new() };
+    let edit = quorumscale_state::SettingsEdit {
+        version,
+        values,
+        core: None,
+        removed_nameservers: Vec::new(),
+        omitted_admins: None,
+    };
     world.settings.cluster.write(Command::EditSettings { edit }).await.unwrap();
     world.settings.reseal(&world.view()).await.unwrap();
     assert!(!stored().contains("hunter2"));

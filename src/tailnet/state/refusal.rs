@@ -255,6 +255,11 @@ pub enum UserConflict {
         "you cannot demote yourself, because {0} is the last admin who can sign in: make someone else an admin first"
     )]
     LastAdmin(String),
+    #[error(
+        "after this change, {0} would be the last admin who can sign in, and oidc.roles.admin would not list them: \
+         make someone else an admin first"
+    )]
+    LastAdminOmitted(String),
     #[error("request {0} is no longer pending")]
     RequestNotPending(u64),
     #[error("request {0} is already closed")]

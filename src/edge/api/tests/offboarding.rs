@@ -198,4 +198,8 @@ async fn last_admin_cannot_remove_their_group_from_the_roles() {
     // Dana's demotion may still be pending, so she doesn't count as the remaining admin.
     let response = erin.call(&api, "PATCH", "/settings", admins(&["ops"])).await;
     assert!(response.status == 409 && response.text.contains("last admin"), "{}", response.text);
+    // Nor can she disable the remaining admin in the meantime.
+    let disable = format!("/user/{}/disable", world.cluster.view().user_by_name("erin").unwrap().id.0);
+    let response = key.call(&api, "POST", &disable, Value::Null).await;
+    assert!(response.status == 409 && response.text.contains("dana would be the last admin"), "{}", response.text);
 }

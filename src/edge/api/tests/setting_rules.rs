@@ -28,7 +28,13 @@ async fn base_domain_cannot_contain_the_servers_name() {
 async fn state_machine_refuses_settings_that_skipped_validation() {
     let world = World::new();
     let before = Settings::clone(world.cluster.view().settings().unwrap());
-    let empty = SettingsEdit { version: 0, values: [].into(), core: None, removed_nameservers: Vec::new() };
+    let empty = SettingsEdit {
+        version: 0,
+        values: [].into(),
+        core: None,
+        removed_nameservers: Vec::new(),
+        omitted_admins: None,
+    };
     let core =
         |after| SettingsEdit { core: Some(CoreChange { before: before.clone(), after }.into()), ..empty.clone() };
     let stored = |key: &str, value| SettingsEdit { values: [(key.into(), Some(value))].into(), ..empty.clone() };

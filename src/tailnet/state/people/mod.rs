@@ -71,6 +71,9 @@ pub struct Person {
     pub roles: Option<local_user::Roles>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub before_link: Option<local_user::BeforeLink>,
+    /// `oidc.roles` no longer grants the user the admin role, and the leader has not lowered it yet.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_demotion_pending: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, strum::IntoStaticStr)]
@@ -168,6 +171,15 @@ fn edit_person(txn: &mut Transaction, user: UserId, edit: impl FnOnce(&mut Perso
     update_groups(txn, user);
 }
 
+/// Replaces the set of admins whose demotion is pending.
+pub(crate) fn set_pending_demotions(txn: &mut Transaction, admins: &[UserId]) {
+    let pending = all(txn).filter(|(_, person)| person.is_demotion_pending).map(|(user, _)| user.id);
+    let affected: Vec<UserId> = pending.chain(admins.iter().copied().filter(|id| txn.user(*id).is_some())).collect();
+    for id in affected {
+        edit_person(txn, id, |person| person.is_demotion_pending = admins.contains(&id));
+    }
+}
+
 /// Copies a user's assigned groups to the record that policies read.
 fn update_groups(txn: &mut Transaction, id: UserId) {
     let Ok(mut user) = find(txn, id) else { return };
@@ -194,6 +206,11 @@ fn alert(txn: &mut Transaction, kind: AlertKind, user: &User) {
 /// Updates the records that depend on what a command has changed.
 pub(crate) fn reconcile(txn: &mut Transaction, command: Option<&Command>, done: &Done) {
     creators::record(txn, command, done);
+    if let Some(Command::SetUserAccess { user, .. }) = command
+        && person(txn, *user).is_demotion_pending
+    {
+        edit_person(txn, *user, |person| person.is_demotion_pending = false);
+    }
     // This changes no record if the user is already disabled, but the admin's decision must outlast the first cause.
     if let Some(Command::SetUserDisabled { user, disabled }) = command {
         if *disabled {

@@ -75,6 +75,9 @@ pub struct SettingsEdit {
     /// The name servers from [`DnsEdit::AddNameserver`] that the new values replace.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub removed_nameservers: Vec<Nameserver>,
+    /// All admins whom `oidc.roles` omits after this change. `None` if the change doesn't affect the identity providers.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub omitted_admins: Option<Vec<crate::UserId>>,
 }
 
 /// A change to the [`Settings`] record. An import or `dns set-domain` can also modify the record, so the edit includes
@@ -144,6 +147,10 @@ pub(crate) fn edit(txn: &mut Transaction, edit: &SettingsEdit) -> Outcome {
     }
     if let Some(Some(StoredValue::Json(records))) = edit.values.get(setting_names::DNS_EXTRA_RECORDS) {
         dns::apply::reserve_names(txn, records);
+    }
+    if let Some(admins) = &edit.omitted_admins {
+        crate::people::set_pending_demotions(txn, admins);
+        crate::user::access::check_pending_demotions(txn)?;
     }
     txn.put::<SettingsVersion>((), edit.version + 1);
     Ok(Done::Nothing)

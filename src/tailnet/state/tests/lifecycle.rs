@@ -181,6 +181,7 @@ fn settings_take_effect_in_the_command_that_changes_them() {
             values,
             core: None,
             removed_nameservers: Vec::new(),
+            omitted_admins: None,
         };
         world.ok(Command::EditSettings { edit });
         assert_eq!(

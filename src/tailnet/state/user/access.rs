@@ -1,7 +1,7 @@
 //! User groups and roles.
 
 use crate::apply::Transaction;
-use crate::people::{accounts, issuance};
+use crate::people::{accounts, issuance, person};
 use crate::table::Users;
 use crate::{Credential, Issuer, Node, Owner, Refused, Role, State, Time, User, UserConflict, UserId};
 use serde::{Deserialize, Serialize};
@@ -85,6 +85,14 @@ impl State {
             && (!user.provider_id.is_empty() || accounts::get(self, user.id).is_some())
     }
 
+    /// Returns true if an admin who can sign in remains after the pending demotions.
+    fn keeps_an_admin(&self) -> bool {
+        self.users().filter(|user| self.can_administer(user)).any(|admin| {
+            let person = person(self, admin.id);
+            !person.is_demotion_pending || person.roles.is_some_and(|roles| roles.assigned == Role::Admin)
+        })
+    }
+
     pub fn refresh_token(&self, user: UserId) -> Option<&Arc<RefreshToken>> {
         self.tables.refresh_tokens.get(&user)
     }
@@ -95,23 +103,45 @@ impl State {
     }
 }
 
-/// Refuses a command by which its caller has given up the admin role, unless another admin can sign in.
+/// Refuses a command by which its caller has given up the admin role, unless another admin can sign in. An admin whose
+/// demotion is pending doesn't count.
 pub(crate) fn check_last_admin(txn: &Transaction) -> Result<(), Refused> {
-    let issuer = match &txn.caller.credential {
-        Some(Credential::ApiKey(id, _)) => Issuer::ApiKey(*id),
-        Some(Credential::Session(id, _)) => Issuer::Session(id.clone()),
-        _ => return Ok(()),
-    };
-    for user in txn.touched().users.iter().filter_map(|id| txn.user(*id)) {
-        let was_admin = txn.record_before::<Users>(&user.id).is_some_and(|old| old.access.role == Role::Admin);
-        if txn.has_current_rules()
-            && was_admin
-            && user.access.role != Role::Admin
-            && issuance::person_behind(txn.before(), &issuer) == Some(user.id)
-            && !txn.users().any(|other| txn.can_administer(other))
-        {
-            return Err(UserConflict::LastAdmin(user.name.clone()).into());
-        }
+    if txn.touched().users.is_empty() || !txn.has_current_rules() {
+        return Ok(());
+    }
+    let Some(caller) = calling_person(txn) else { return Ok(()) };
+    let was_admin = txn.record_before::<Users>(&caller).is_some_and(|old| old.access.role == Role::Admin);
+    if let Some(user) = txn.user(caller)
+        && was_admin
+        && user.access.role != Role::Admin
+        && !txn.keeps_an_admin()
+    {
+        return Err(UserConflict::LastAdmin(user.name.clone()).into());
+    }
+    check_pending_demotions(txn)
+}
+
+/// Refuses an admin's command after which all admins who can sign in are about to be demoted. Both settings edits and
+/// user commands are checked, so whichever of two concurrent changes is applied second fails.
+pub(crate) fn check_pending_demotions(txn: &Transaction) -> Result<(), Refused> {
+    let Some(caller) = calling_person(txn) else { return Ok(()) };
+    let before = txn.before();
+    if before.user(caller).is_some_and(|user| before.can_administer(user))
+        && !txn.keeps_an_admin()
+        && before.keeps_an_admin()
+        && let Some(last) = txn.users().find(|user| txn.can_administer(user))
+    {
+        return Err(UserConflict::LastAdminOmitted(last.name.clone()).into());
     }
     Ok(())
+}
+
+/// Returns the person behind the caller's API key or console session.
+fn calling_person(txn: &Transaction) -> Option<UserId> {
+    let issuer = match txn.caller.credential.as_ref()? {
+        Credential::ApiKey(id, _) => Issuer::ApiKey(*id),
+        Credential::Session(id, _) => Issuer::Session(id.clone()),
+        Credential::Token(..) | Credential::Verified(_) => return None,
+    };
+    issuance::person_behind(txn.before(), &issuer)
 }

@@ -31,7 +31,13 @@ fn settings() -> SettingsEdit {
     ];
     let values = values.map(|(key, value)| (key.to_owned(), value)).into();
     let removed_nameservers = vec![Nameserver { domain: None, address: "192.0.2.53".into(), use_with_exit_node: true }];
-    SettingsEdit { version: 0, values, core: Some(Box::new(CoreChange { before, after })), removed_nameservers }
+    SettingsEdit {
+        version: 0,
+        values,
+        core: Some(Box::new(CoreChange { before, after })),
+        removed_nameservers,
+        omitted_admins: None,
+    }
 }
 
 fn client_access() -> [ClientAccessEdit; 4] {

@@ -5,6 +5,7 @@ mod guessing;
 mod histories;
 mod identities;
 mod invited;
+mod last_admin;
 mod leaving;
 mod provisioning;
 mod secrets;
@@ -65,7 +66,9 @@ fn set_end_date(world: &mut World, user: UserId, seconds: u64) {
 fn store_setting(world: &World, key: &str, value: &str) -> Command {
     let values = [(key.to_owned(), Some(StoredValue::Text(value.into())))].into();
     let version = world.state.settings_version();
-    Command::EditSettings { edit: SettingsEdit { version, values, core: None, removed_nameservers: Vec::new() } }
+    Command::EditSettings {
+        edit: SettingsEdit { version, values, core: None, removed_nameservers: Vec::new(), omitted_admins: None },
+    }
 }
 
 fn is_disabled(world: &World, user: UserId) -> bool {
