@@ -10,11 +10,11 @@ import contextlib
 import json
 import math
 import os
-import select
 import signal
 import subprocess
 import sys
 import tempfile
+import threading
 import time
 import zlib
 from dataclasses import dataclass
@@ -111,6 +111,8 @@ def isolate() -> list[str]:
 class Job:
     """A process that runs tests of one program, one after another."""
 
+    any_exited = threading.Event()
+
     def __init__(self, tests: list[Test], prefix: list[str], fills_gap: bool = False) -> None:
         self.tests, self.fills_gap = tests, fills_gap
         self.started, self.log = time.monotonic(), tempfile.TemporaryFile()
@@ -123,11 +125,18 @@ class Job:
             stderr=self.log,
             start_new_session=True,
         )
-        self.pidfd = os.pidfd_open(self.process.pid)
         if fills_gap:
             # Its time then counts as idle, so it does not keep longer tests from starting.
             niceness = 10 if all(str(test).startswith(NO_DEADLINES) for test in tests) else 1
             os.setpriority(os.PRIO_PGRP, self.process.pid, min(os.nice(0) + niceness, 19))
+        threading.Thread(target=self.watch, daemon=True).start()
+
+    def watch(self) -> None:
+        self.process.wait()
+        Job.any_exited.set()
+
+    def is_over(self) -> bool:
+        return self.process.returncode is not None or self.seconds() > TIMEOUT_SECONDS
 
     def seconds(self) -> float:
         return time.monotonic() - self.started
@@ -138,7 +147,6 @@ class Job:
         with contextlib.suppress(ProcessLookupError):
             os.killpg(self.process.pid, signal.SIGKILL)
         self.process.wait()
-        os.close(self.pidfd)
         with self.log:
             self.log.seek(0)
             output = self.log.read().decode(errors="replace")
@@ -214,8 +222,9 @@ def run(tests: list[Test], durations: dict[str, float], max_jobs: int, batch_siz
                 continue
             if fillers and has_gap and has_idle_processor():
                 jobs.append(Job(fillers.pop(), prefix, fills_gap=True))
-            exited, _, _ = select.select([job.pidfd for job in jobs], [], [], POLL_INTERVAL_SECONDS)
-            for job in [job for job in jobs if job.pidfd in exited or job.seconds() > TIMEOUT_SECONDS]:
+            Job.any_exited.wait(POLL_INTERVAL_SECONDS)
+            Job.any_exited.clear()
+            for job in [job for job in jobs if job.is_over()]:
                 jobs.remove(job)
                 # The tests of a slow batch run separately next time, which shows which of them are slow.
                 seconds = job.seconds() / len(job.tests)
