@@ -154,8 +154,9 @@ fn first_value<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a str> {
 }
 
 fn has_bound_cookie(headers: &HeaderMap) -> bool {
-    let pairs = headers.get_all(COOKIE).iter().filter_map(|value| value.to_str().ok()).flat_map(|it| it.split(';'));
-    pairs.filter_map(|pair| pair.trim().strip_prefix(HOST_PREFIX)).any(|pair| pair.starts_with(OURS))
+    quorumscale_web::cookies(headers)
+        .filter_map(|(name, _)| name.strip_prefix(HOST_PREFIX))
+        .any(|name| name.starts_with(OURS))
 }
 
 fn is_session(cookie: &str) -> bool {
@@ -171,7 +172,7 @@ fn bound_to_host(cookie: &str) -> String {
 /// Replaces or removes each value of a header.
 fn rewrite(headers: &mut HeaderMap, name: http::HeaderName, change: impl Fn(&str) -> Option<String>) {
     let values = headers.get_all(&name).iter().filter_map(|value| change(&String::from_utf8_lossy(value.as_bytes())));
-    let values: Vec<_> = values.filter_map(|text| HeaderValue::from_str(&text).ok()).collect();
+    let values: Vec<_> = values.filter_map(|text| HeaderValue::from_bytes(text.as_bytes()).ok()).collect();
     headers.remove(&name);
     for mut value in values {
         value.set_sensitive(true);
@@ -240,6 +241,14 @@ mod tests {
         ] {
             assert_eq!(send(&rules, SIGN_IN_PATH, &[host, SESSION]).await, (200, SET.into(), SESSION.1.into()));
         }
+    }
+
+    #[test]
+    fn foreign_cookie_with_an_accent_does_not_remove_the_session() {
+        let cookies = HeaderValue::from_bytes("name=René; quorumscale_session=old".as_bytes()).unwrap();
+        let mut headers = HeaderMap::from_iter([(COOKIE, cookies.clone())]);
+        rewrite(&mut headers, COOKIE, |text| Some(text.to_owned()));
+        assert_eq!(headers.get(COOKIE), Some(&cookies));
     }
 
     #[tokio::test]

@@ -99,7 +99,7 @@ impl Client {
     pub(super) fn in_tailnet(self, name: Option<&str>) -> Result<Self, Error> {
         let header = |name: &str| {
             let invalid = || Error::message(format!("invalid tailnet {name:?}: use a name from \"tailnets list\""));
-            HeaderValue::from_str(name).ok().filter(|_| !name.is_empty() && name.is_ascii()).ok_or_else(invalid)
+            HeaderValue::from_str(name).ok().filter(|_| !name.is_empty()).ok_or_else(invalid)
         };
         Ok(Self { tailnet: name.map(header).transpose()?, ..self })
     }

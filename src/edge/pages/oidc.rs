@@ -8,7 +8,7 @@ use super::login::{expiry_text, node_details, now, show_decided};
 use super::{Options, registered, ssh_check};
 use axum::body::Body;
 use axum::extract::{Extension, Path, RawQuery};
-use axum::http::header::{CACHE_CONTROL, COOKIE, HOST, LOCATION, SET_COOKIE};
+use axum::http::header::{CACHE_CONTROL, HOST, LOCATION, SET_COOKIE};
 use axum::http::uri::{Authority, Uri};
 use axum::http::{HeaderMap, HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
@@ -99,7 +99,7 @@ fn test_report(rows: &[(&str, String)]) -> Response {
 
 /// Returns a 302 redirect, or `None` if `location` is not a valid header value.
 fn redirect_to(location: &str) -> Option<Response> {
-    let location = HeaderValue::from_str(location).ok()?;
+    let location = HeaderValue::from_bytes(location.as_bytes()).ok()?;
     let mut response = StatusCode::FOUND.into_response();
     response.headers_mut().insert(LOCATION, location);
     response.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
@@ -388,9 +388,7 @@ fn user_label(user: &User) -> String {
 }
 
 fn cookies(headers: &HeaderMap) -> Cookies {
-    let values = headers.get_all(COOKIE).iter().filter_map(|value| value.to_str().ok());
-    let pairs = values.flat_map(|value| value.split(';')).filter_map(|pair| pair.trim().split_once('='));
-    pairs.map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
+    quorumscale_web::cookies(headers).map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
 }
 
 fn set_cookie(response: &mut Response, cookie: &Cookie) {

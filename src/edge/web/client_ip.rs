@@ -140,7 +140,7 @@ mod tests {
         let proxies = TrustedProxies::new(vec!["10.0.0.0/8".parse().unwrap(), "fd00::/8".parse().unwrap()]);
         let mut map = HeaderMap::new();
         for (name, value) in headers {
-            map.append(*name, value.parse().unwrap());
+            map.append(*name, value.as_bytes().try_into().unwrap());
         }
         proxies.client(peer.parse::<IpAddr>().unwrap().to_canonical(), &map).to_string()
     }

@@ -4,6 +4,7 @@
 #![forbid(unsafe_code)]
 
 mod client_ip;
+mod cookies;
 pub mod error;
 mod headers;
 pub mod hosts;
@@ -13,6 +14,7 @@ pub mod page;
 pub mod request_id;
 
 pub use client_ip::{ClientIp, ConnectionEnds, TrustedProxies};
+pub use cookies::cookies;
 pub use error::error_page;
 pub use hosts::{KnownHosts, LocalIp};
 pub use origin::{HttpsLocation, PublicOrigin, is_loopback_host};

@@ -38,9 +38,7 @@ pub fn key_in_cookie(headers: &HeaderMap) -> Option<Sensitive<String>> {
 
 /// Returns the value of a cookie.
 pub fn cookie(headers: &HeaderMap, wanted: &str) -> Option<Sensitive<String>> {
-    let cookies = headers.get_all(header::COOKIE).iter().filter_map(|value| value.to_str().ok());
-    let mut pairs = cookies.flat_map(|cookies| cookies.split(';')).filter_map(|pair| pair.trim().split_once('='));
-    pairs.find(|(name, _)| *name == wanted).map(|(_, text)| Sensitive::new(text.to_owned()))
+    quorumscale_web::cookies(headers).find(|(name, _)| *name == wanted).map(|(_, text)| Sensitive::new(text.to_owned()))
 }
 
 /// The console session that a request belongs to. The middleware adds it as an extension.
