@@ -38,7 +38,7 @@ pub async fn grant(
 ) -> Result<(), OperationError> {
     let (group, duration) = (crate::policy::groups::full_name(group), parse_duration(text)?);
     if duration < Duration::from_secs(1) || duration > MAX_GRANT {
-        return Err(OperationError::bad_request(format!("access cannot last {text}: choose between 1s and 365d")));
+        return Err(OperationError::conflict(format!("access cannot last {text}: choose between 1s and 365d")));
     }
     let view = options.cluster.linearizable().await?;
     let by = principal.user(&view);

@@ -14,7 +14,7 @@ use quorumscale_webhooks::secrets::signing_secret;
 /// Returns the new secret. A federated identity has none.
 pub async fn adopt(options: &Options, ctx: WriteContext, credential: &str) -> Result<Option<String>, OperationError> {
     let id = AssetId::credential(credential).ok_or_else(|| {
-        OperationError::bad_request(format!(
+        OperationError::not_found(format!(
             "{credential:?} is not a credential: use an ID from \"quorumscale users orphans\", such as auth-key:7"
         ))
     })?;
