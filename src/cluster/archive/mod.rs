@@ -12,7 +12,7 @@
 //! The archive starts again with a full copy after each backup interval, 2,000 files or 256 MiB, and when its writer
 //! restarts or changes. It covers `keep` intervals, which is a week by default, but holds at most ten times `keep` full
 //! copies. A directory needs twice `cluster.disk_reserve` of free space. On the disk of `data_dir`, older chains are also
-//! deleted to stay within [`crate::backup::space::allowance`].
+//! deleted to stay within `backup::space::allowance`.
 //!
 //! Every hour, or more often with a shorter interval, the writer replays its latest copy and changes, and
 //! compares the state hash. If a file is missing or damaged, it reports a failed backup and saves a new full copy.
