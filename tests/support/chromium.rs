@@ -60,12 +60,14 @@ impl Chromium {
             "--no-zygote",
             &format!("--user-data-dir={}", dir.path().join("profile").display()),
         ];
-        let wanted = if Path::new(HEADLESS_SHELL).exists() {
+        let mut wanted = if Path::new(HEADLESS_SHELL).exists() {
             let options = json!({ "args": arguments, "binary": HEADLESS_SHELL });
             json!({ "browserName": "chrome-headless-shell", "goog:chromeOptions": options })
         } else {
             json!({ "browserName": "chrome", "goog:chromeOptions": { "args": arguments } })
         };
+        // Away from loopback, the console redirects to HTTPS with the cluster's own certificate, which an admin accepts.
+        wanted["acceptInsecureCerts"] = true.into();
         let capabilities = json!({ "capabilities": { "alwaysMatch": wanted } });
         let mut browser = Chromium { session: format!("{driver}/session"), process, dir };
         let created = browser.command("POST", "", capabilities).await;
