@@ -160,9 +160,13 @@ impl TailnetSettings {
         let turn = self.writing.lock().await;
         for _ in 0..MAX_ATTEMPTS {
             let view = self.cluster.linearizable().await?;
-            let changes = derive(&view)?;
-            let Plan { edit, before, after } = self.plan(&view, &changes)?;
-            let consequences = Consequences::of(&view, &before.config, &after.config);
+            // With the longest lists that are allowed, building the configurations takes hundreds of milliseconds.
+            let (changes, Plan { edit, before, after }, consequences) = quorumscale_util::work::blocking(|| {
+                let changes = derive(&view)?;
+                let plan = self.plan(&view, &changes)?;
+                let consequences = Consequences::of(&view, &plan.before.config, &plan.after.config);
+                Ok::<_, ChangeError>((changes, plan, consequences))
+            })?;
             if let Some(edit) = edit {
                 let changes_lists = allow_lists::of(&before.config) != allow_lists::of(&after.config);
                 if changes_lists {
