@@ -54,7 +54,7 @@ pub fn demotes_last_admin(state: &State, user: &User, current: &[Oidc], provider
     let remains_admin = |admin: &User| {
         let is_assigned = || person(state, admin.id).roles.is_some_and(|roles| roles.assigned == Role::Admin);
         let is_listed = |rules: &[Oidc]| lower_role(state, admin, rules).is_none();
-        // Roles are lowered after the settings are written, so an admin whom `current` omits is about to be demoted.
+        // Roles are lowered after the settings are written, so an admin missing from `current` is about to be demoted.
         let keeps_role = is_listed(providers) && (admin.id == user.id || is_listed(current));
         state.can_administer(admin) && (keeps_role || is_assigned())
     };
@@ -63,7 +63,7 @@ pub fn demotes_last_admin(state: &State, user: &User, current: &[Oidc], provider
         && !state.users().any(|other| remains_admin(other))
 }
 
-/// Returns the users who have the admin role from one of `providers`, although its rules no longer grant it.
+/// Returns the admins from `providers` that no longer match their provider's rules.
 pub fn omitted_admins(state: &State, providers: &[Oidc]) -> Vec<UserId> {
     let is_omitted = |user: &User| {
         lower_role(state, user, providers).is_some()

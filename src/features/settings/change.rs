@@ -119,7 +119,7 @@ impl Changes {
         Self { removed_nameservers, ..self }
     }
 
-    /// Also records the admins whom `oidc.roles` omits afterward, so that they no longer count as remaining admins.
+    /// Also records the admins that the new `oidc.roles` will demote, so that the last-admin check ignores them.
     pub fn omitting_admins(self, omitted_admins: Option<Vec<UserId>>) -> Self {
         Self { omitted_admins, ..self }
     }

@@ -75,7 +75,7 @@ pub struct SettingsEdit {
     /// The name servers from [`DnsEdit::AddNameserver`] that the new values replace.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub removed_nameservers: Vec<Nameserver>,
-    /// All admins whom `oidc.roles` omits after this change. `None` if the change doesn't affect the identity providers.
+    /// The admins that the new `oidc.roles` will demote. `None` if the change doesn't affect the identity providers.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub omitted_admins: Option<Vec<crate::UserId>>,
 }

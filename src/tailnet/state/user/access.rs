@@ -85,7 +85,7 @@ impl State {
             && (!user.provider_id.is_empty() || accounts::get(self, user.id).is_some())
     }
 
-    /// Returns true if an admin who can sign in remains after the pending demotions.
+    /// Returns true if at least one admin can still sign in after the pending demotions.
     fn keeps_an_admin(&self) -> bool {
         self.users().filter(|user| self.can_administer(user)).any(|admin| {
             let person = person(self, admin.id);
@@ -121,7 +121,7 @@ pub(crate) fn check_last_admin(txn: &Transaction) -> Result<(), Refused> {
     check_pending_demotions(txn)
 }
 
-/// Refuses an admin's command after which all admins who can sign in are about to be demoted. Both settings edits and
+/// Refuses an admin's command if it would leave only admins with a pending demotion. Both settings edits and
 /// user commands are checked, so whichever of two concurrent changes is applied second fails.
 pub(crate) fn check_pending_demotions(txn: &Transaction) -> Result<(), Refused> {
     let Some(caller) = calling_person(txn) else { return Ok(()) };
