@@ -19,6 +19,7 @@
 //! | `health`, `integrity` | Disk and clock problems, and checks that all replicas have the same records |
 //! | `status` | `cluster status` |
 //! | [`backup`], [`recover`] | Backups, and recovery from permanent quorum loss |
+//! | `production` | Whether a restored or recovered cluster may act on other systems |
 //! | [`journal`] | Events and audit entries that wait for a quorum |
 //! | `testing` | Test clusters and the simulation's API, with the `testing` feature |
 
@@ -41,6 +42,7 @@ mod meters;
 mod options;
 mod peer;
 mod peer_monitor;
+mod production;
 mod raft;
 mod read;
 pub mod recover;

@@ -1,7 +1,7 @@
 //! Opens every outgoing TCP connection, whatever the protocol.
 //!
 //! A connection to another service starts at [`Outbound`](crate::outbound::Outbound), which also checks the address
-//! and provides the trusted CAs.
+//! and the [gate](crate::outbound::gate), and provides the trusted CAs.
 
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
@@ -87,6 +87,18 @@ mod tests {
     fn no_other_code_opens_connections() {
         // These probe one given address.
         const PROBES: [&str; 2] = ["server/join_check/attempt.rs", "util/connect.rs"];
+        // These may connect before a cluster is confirmed as production.
+        const EXEMPT: [&str; 9] = [
+            "/cli/",
+            "/cluster/invite/",
+            "/cluster/peer",
+            "/edge/api/auth/federation.rs",
+            "/edge/derp/map/",
+            "/features/client_access/probes/",
+            "/features/oidc/provider.rs",
+            "/server/join_check/",
+            "/util/http_client/",
+        ];
         let mut paths = vec![std::path::PathBuf::from(concat!(env!("CARGO_MANIFEST_DIR"), "/.."))];
         while let Some(path) = paths.pop() {
             let name = path.file_name().unwrap_or_default().to_string_lossy();
@@ -98,6 +110,9 @@ mod tests {
             let product = text.split("mod tests {").next().unwrap();
             let connects = ["TcpStream::connect(", "HttpConnector"].iter().any(|call| product.contains(call));
             assert!(!connects, "{} must use quorumscale_util::connect or Outbound", path.display());
+            let skips_gate = ["connect::to(", ".exempt_from_gate()"].iter().any(|call| product.contains(call));
+            let is_exempt = EXEMPT.iter().any(|part| path.to_string_lossy().contains(part));
+            assert!(!skips_gate || is_exempt, "{} must not bypass the gate: use Outbound", path.display());
         }
     }
 }

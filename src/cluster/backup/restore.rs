@@ -7,6 +7,7 @@ use crate::keys::Keyring;
 use crate::keys::new_identity::{NewIdentityError, renew};
 use crate::keys::secret::Secrets;
 use crate::store::{InitialContents, OfflineStore};
+use quorumscale_state::restoration::CopyStatus;
 use quorumscale_state::{ReplicaId, State, Time, restoration};
 use std::collections::BTreeSet;
 use std::fs;
@@ -80,7 +81,7 @@ impl Backup {
         (total(|tailnet| tailnet.users().count()), total(State::node_count))
     }
 
-    fn renewed(&self, secrets: &Secrets, replica: ReplicaId) -> Result<State, BackupError> {
+    fn renewed(&self, secrets: &Secrets, replica: ReplicaId, status: CopyStatus) -> Result<State, BackupError> {
         let unreadable = |reason: String| BackupError::Unreadable { path: self.path.clone(), reason };
         let keys = self.state.server_keys().ok_or_else(|| unreadable("it has no server keys".into()))?;
         let keyring = Keyring::with_data_key(&self.manifest.data_key.0, keys)?;
@@ -88,7 +89,7 @@ impl Backup {
         let mut state = self.state.clone();
         let prepared = restoration::prepare(&mut state, replica, self.path.display().to_string(), Time::cluster_now());
         prepared.map_err(|refused| unreadable(refused.to_string()))?;
-        renew(&state, &keyring, secrets.current(), previous).map_err(|error| match error {
+        renew(&state, &keyring, secrets.current(), previous, status).map_err(|error| match error {
             NewIdentityError::Keys(keys) => keys.into(),
             NewIdentityError::Unreadable(reason) => unreadable(reason),
         })
@@ -99,6 +100,7 @@ impl Backup {
 pub struct Restore {
     backup: Backup,
     target: RestoreTarget,
+    status: CopyStatus,
 }
 
 impl Restore {
@@ -112,7 +114,12 @@ impl Restore {
     /// Checks that the data directory is empty. Writes nothing yet.
     pub fn new(backup: Backup, target: RestoreTarget) -> Result<Self, BackupError> {
         refuse_data(&target.data_dir)?;
-        Ok(Self { backup, target })
+        Ok(Self { backup, target, status: CopyStatus::Unconfirmed })
+    }
+
+    /// Sets the status of the new cluster, which is otherwise unconfirmed.
+    pub fn with_status(self, status: CopyStatus) -> Self {
+        Self { status, ..self }
     }
 
     /// Returns the summary of the backup.
@@ -128,7 +135,7 @@ impl Restore {
     pub async fn run(self) -> Result<String, BackupError> {
         let RestoreTarget { id, data_dir, address, secret_path } = &self.target;
         let secrets = Secrets::load(secret_path, None)?;
-        let state = self.backup.renewed(&secrets, *id)?;
+        let state = self.backup.renewed(&secrets, *id, self.status)?;
         let cluster_id = state.server_keys().map(|keys| keys.cluster_id.clone()).unwrap_or_default();
         let (index, term) = (state.index() + 1, self.backup.manifest.term + 1);
         let seed = InitialContents { state, index, term, address: address.clone(), removed: BTreeSet::new() };

@@ -3,6 +3,7 @@
 
 use crate::keys::secret::Secret;
 use crate::keys::{Keyring, KeysError};
+use quorumscale_state::restoration::CopyStatus;
 use quorumscale_state::{Row, ServerKeys, State};
 
 /// Why the state can't be given a new cluster ID.
@@ -21,12 +22,13 @@ pub fn renew(
     keyring: &Keyring,
     secret: &Secret,
     previous: Vec<String>,
+    status: CopyStatus,
 ) -> Result<State, NewIdentityError> {
     let unreadable = |error: &dyn std::fmt::Display| NewIdentityError::Unreadable(error.to_string());
     let old = state.server_keys().ok_or_else(|| unreadable(&"it has no server keys"))?;
     let keys = ServerKeys { previous_cluster_ids: previous, ..keyring.renew(secret, old)? };
     let keys = serde_json::to_vec(&keys).map_err(|e| unreadable(&e))?;
-    // These records are about the members of the old cluster.
+    // These records are about the old cluster and its members.
     let about_members = [
         "replicas",
         "invitations",
@@ -35,9 +37,10 @@ pub fn renew(
         "pod_replicas",
         "ingress_reports",
         "withdrawals",
+        "copy_status",
     ];
     let stays = |row: &Row| !about_members.contains(&Row::kind(&row.key));
-    let rows = state.rows().filter(stays).map(|row| {
+    let rows = state.rows().filter(stays).chain(status.row()).map(|row| {
         let value = match Row::kind(&row.key) {
             "server_keys" => keys.clone(),
             _ => row.value.unwrap_or_default(),

@@ -17,6 +17,7 @@ use crate::peer_monitor::{self, was_removed};
 use crate::store::{InitialContents, OfflineStore, StoreContents};
 use crate::{KeysError, SecretError, StoreError, wire};
 use futures::future::join_all;
+use quorumscale_state::restoration::{self, CopyStatus};
 use quorumscale_state::{ReplicaId, State};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -76,6 +77,7 @@ pub struct Recovery {
     secrets: Secrets,
     contents: StoreContents,
     plan: RecoveryPlan,
+    status: CopyStatus,
 }
 
 impl Recovery {
@@ -117,7 +119,21 @@ impl Recovery {
             )));
         }
         let plan = RecoveryPlan::new(own.id, &keys.cluster_id, &contents, responses.into_iter().collect());
-        Ok(Self { own, secrets, contents, plan })
+        let status = match restoration::status(&state) {
+            CopyStatus::Rehearsal => CopyStatus::Rehearsal,
+            CopyStatus::Confirmed | CopyStatus::Unconfirmed => CopyStatus::Unconfirmed,
+        };
+        Ok(Self { own, secrets, contents, plan, status })
+    }
+
+    /// Sets the status of the new cluster, which is otherwise unconfirmed. A rehearsal remains one.
+    pub fn with_status(self, status: CopyStatus) -> Self {
+        if self.status == CopyStatus::Rehearsal { self } else { Self { status, ..self } }
+    }
+
+    /// Returns the status that the new cluster will have.
+    pub fn status(&self) -> CopyStatus {
+        self.status
     }
 
     pub fn plan(&self) -> &RecoveryPlan {
@@ -151,10 +167,11 @@ impl Recovery {
         let (keyring, slot) = Keyring::open(&self.secrets, keys)?;
         let mut previous = keys.previous_cluster_ids.clone();
         previous.push(keys.cluster_id.clone());
-        let state = renew(state, &keyring, self.secrets.get(slot), previous).map_err(|error| match error {
-            NewIdentityError::Keys(keys) => keys.into(),
-            NewIdentityError::Unreadable(reason) => unreadable(&reason),
-        })?;
+        let state =
+            renew(state, &keyring, self.secrets.get(slot), previous, self.status).map_err(|error| match error {
+                NewIdentityError::Keys(keys) => keys.into(),
+                NewIdentityError::Unreadable(reason) => unreadable(&reason),
+            })?;
         let cluster_id = state.server_keys().map(|keys| keys.cluster_id.clone()).unwrap_or_default();
         let members = contents.membership.nodes().map(|(id, _)| ReplicaId(*id)).filter(|id| *id != self.own.id);
         let removed: BTreeSet<ReplicaId> = members.chain(contents.removed.iter().copied()).collect();

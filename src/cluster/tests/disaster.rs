@@ -26,7 +26,8 @@ fn encryption_key() -> EncryptionKey {
 /// Returns the hashes of the records that a restored cluster must have unchanged.
 fn hashes(contents: &backup::Contents) -> Vec<(String, String)> {
     let own = ["clock", "server_keys", "replicas", "incarnations", "outcomes", "sessions"];
-    let changed_by_restore = ["counters", "requests", "audit", "audit_details", "clock_history", "restoration"];
+    let changed_by_restore =
+        ["counters", "requests", "audit", "audit_details", "clock_history", "restoration", "copy_status"];
     let kinds =
         contents.kinds.iter().filter(|kind| !own.iter().chain(&changed_by_restore).any(|name| *name == kind.name));
     kinds.map(|kind| (kind.name.clone(), kind.hash.clone())).collect()

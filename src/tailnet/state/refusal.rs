@@ -35,6 +35,8 @@ pub enum Conflict {
     Skipped(u64),
     #[error("someone else changed {0} in the meantime, so nothing was saved: check the current state, and try again")]
     Changed(String),
+    #[error("this cluster is a rehearsal, which cannot be confirmed: restore the backup again with --production")]
+    Rehearsal,
     /// A conflict as formats before 13 store it.
     #[error("{0}")]
     #[serde(untagged)]

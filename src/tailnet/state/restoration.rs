@@ -2,6 +2,7 @@
 //!
 //! # Effects
 //!
+//! - **A copy is not production** until an operator confirms it. See [`CopyStatus`].
 //! - **Repeat the revocations** that the restored data lacks. The audit log and `cluster events` show the restore and
 //!   the time of its data.
 //! - **Clients that logged in after that time** are asked to log in again. For 30 days, `quorumscale nodes stranded`
@@ -9,16 +10,16 @@
 //! - **New IDs and addresses skip ahead** by at least 100,000, so that a new node doesn't get those of a lost one. In a
 //!   smaller range or `ipPool`, allocation continues in the middle of the longest run of free addresses. Addresses that
 //!   were assigned manually or at random are not known, so reserve any that matter.
-//! - **Old replicas step aside** when the restored cluster answers at their virtual IP or server URL, or has held that
-//!   virtual IP. They keep their data, and `cluster status` on them shows the next step. Pods of a StatefulSet
+//! - **Old replicas step aside** when the confirmed cluster responds at their virtual IP or server URL, or reaches them at
+//!   that virtual IP. They keep their data, and `cluster status` on them shows the next step. Pods of a StatefulSet
 //!   don't do this, so stop them yourself.
 
 use crate::apply::{Edited, Transaction};
 use crate::node::addresses::to_bits;
-use crate::table::{Nodes, RestorationTable, StrandedClients};
+use crate::table::{self, CopyStatusTable, Nodes, RestorationTable, StrandedClients};
 use crate::{
-    ClientAccessEdit, Command, Done, Node, Origin, Outcome, PREVIOUS_FORMAT, Proposal, Refused, ReplicaId, RequestId,
-    State, Time, audit, login_source, tailnets, trash,
+    ClientAccessEdit, Command, Conflict, Done, Node, Origin, Outcome, PREVIOUS_FORMAT, Proposal, Refused, ReplicaId,
+    RequestId, Row, State, Time, audit, login_source, tailnets, trash,
 };
 use ipnet::{IpNet, Ipv4Net};
 use quorumscale_tailcfg::MachineKey;
@@ -35,6 +36,26 @@ const LISTED_FOR: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 const MAX_STRANDED: usize = 1000;
 const MAX_STRANDED_PER_SOURCE: usize = 250;
 
+/// Whether a cluster may act on other systems. A restored or recovered cluster has production's credentials, and only
+/// an operator can decide whether it should use them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum CopyStatus {
+    /// The cluster is an original, or an operator has confirmed it as production.
+    Confirmed,
+    Unconfirmed,
+    /// The cluster can never be confirmed.
+    Rehearsal,
+}
+
+impl CopyStatus {
+    /// Returns the row that gives a new cluster this status. A confirmed cluster has none, like those of earlier
+    /// releases.
+    pub fn row(self) -> Option<Row> {
+        (self != Self::Confirmed).then(|| table::row::<CopyStatusTable>((), &self))
+    }
+}
+
 /// The latest restore of this cluster's data.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Restoration {
@@ -42,7 +63,7 @@ pub struct Restoration {
     /// The time of the last command in the backup.
     pub data_time: Time,
     pub replica: ReplicaId,
-    /// Whether the restored cluster has held the virtual IP, which distinguishes it from a rehearsal.
+    /// Whether the restored cluster has held the virtual IP. Only the previous release reads this.
     pub has_served: bool,
 }
 
@@ -64,6 +85,9 @@ pub enum RestorationEdit {
         source: String,
     },
     ReportStranded(StrandedClient),
+    /// Confirms the cluster as production. Write this only to an unconfirmed cluster. The previous release cannot load
+    /// the state of one, so the command doesn't have to wait for an upgrade to finish.
+    Confirm,
 }
 
 impl Restoration {
@@ -123,6 +147,15 @@ impl RestorationEdit {
                 }
                 Ok(Edited::UNAUDITED)
             }
+            Self::Confirm => match status(txn) {
+                CopyStatus::Confirmed => Ok(Edited::UNAUDITED),
+                CopyStatus::Rehearsal => Err(Conflict::Rehearsal.into()),
+                CopyStatus::Unconfirmed => {
+                    let cluster = txn.server_keys().map(|keys| keys.cluster_id.clone()).unwrap_or_default();
+                    txn.delete::<CopyStatusTable>(&());
+                    Ok(Edited::audited(Done::Nothing, "cluster.confirm", cluster.as_str(), ""))
+                }
+            },
         }
     }
 }
@@ -212,6 +245,11 @@ pub(crate) fn rewind(txn: &mut Transaction) {
 /// Returns the address after which an `ipPool` is searched. Pools otherwise fill up from the start.
 pub(crate) fn pool_start(state: &State, pool: Ipv4Net) -> Option<Ipv4Addr> {
     Some(latest(state)?.skip_v4(state, pool, None))
+}
+
+/// Returns the status of the cluster. `state` must be the default tailnet's.
+pub fn status(state: &State) -> CopyStatus {
+    state.tables.copy_status.get(&()).map_or(CopyStatus::Confirmed, |status| **status)
 }
 
 pub fn latest(state: &State) -> Option<Restoration> {

@@ -5,6 +5,7 @@ mod proxy;
 #[cfg(test)]
 mod tests;
 
+use crate::outbound::gate::{self, HeldBack};
 use crate::outbound::{Outbound, RestrictedAddress};
 use crate::tls::{self, TrustError, TrustStore};
 use base64::Engine;
@@ -45,6 +46,8 @@ pub struct HttpClient {
     /// Restricts the addresses that the client connects to.
     guard: Option<Outbound>,
     proxies: Proxies,
+    /// Whether requests fail while the [`gate`] is closed.
+    is_gated: bool,
 }
 
 /// A TLS configuration that clones share. The default loads [`TrustStore::system`] for its first handshake, because
@@ -140,6 +143,8 @@ pub enum RequestError {
     InvalidRequest(http::Error),
     #[error(transparent)]
     Restricted(RestrictedAddress),
+    #[error(transparent)]
+    HeldBack(#[from] HeldBack),
     #[error("connecting: {0}")]
     Connect(io::Error),
     /// The value is omitted, because it may contain a password.
@@ -178,13 +183,13 @@ impl HttpClient {
     /// bundle), because many servers use a private CA.
     pub fn new(limits: RequestLimits) -> Self {
         tls::log_problems();
-        Self { tls: ClientTls::default(), limits, guard: None, proxies: Proxies::from_env() }
+        Self { tls: ClientTls::default(), limits, guard: None, proxies: Proxies::from_env(), is_gated: true }
     }
 
     /// Returns a client that trusts these CAs.
     pub fn with_roots(roots: TrustStore, limits: RequestLimits) -> Self {
         let tls = ClientTls(Arc::new(Arc::new(roots.client_config()).into()));
-        Self { tls, limits, guard: None, proxies: Proxies::from_env() }
+        Self { tls, limits, guard: None, proxies: Proxies::from_env(), is_gated: true }
     }
 
     /// Ignores the proxy variables, for services that only this machine can reach.
@@ -192,8 +197,13 @@ impl HttpClient {
         Self { proxies: Proxies::read(|_| None), ..self }
     }
 
+    /// Allows requests while the [`gate`] is closed. Its documentation lists the exemptions and their reasons.
+    pub fn exempt_from_gate(self) -> Self {
+        Self { is_gated: false, ..self }
+    }
+
     pub(crate) fn guarded(tls: ClientTls, limits: RequestLimits, guard: Outbound) -> Self {
-        Self { tls, limits, guard: Some(guard), proxies: Proxies::from_env() }
+        Self { tls, limits, guard: Some(guard), proxies: Proxies::from_env(), is_gated: true }
     }
 
     /// Sends a GET request and returns the response body. Any status other than 200 is an error.
@@ -300,10 +310,13 @@ impl HttpClient {
 
     fn connect<'a>(&'a self, url: &'a Uri) -> BoxFuture<'a, Result<Route, RequestError>> {
         Box::pin(async move {
+            if self.is_gated {
+                gate::check()?;
+            }
             let origin = Origin::of(url)?;
             let Some(proxy) = self.proxies.select(url)? else {
                 let stream = match &self.guard {
-                    Some(guard) => guard.connect(origin.host, origin.port).await?,
+                    Some(guard) => guard.connect_past_gate(origin.host, origin.port).await?,
                     None => origin.connect().await?,
                 };
                 return origin.secure(Box::new(stream), &self.tls).await.map(Route::Server);

@@ -3,6 +3,7 @@
 //! A webhook's URL must not give its author access to services that only the replica can reach: its own listeners, and its
 //! cloud's metadata service. Private networks are allowed, because that is where most receivers run.
 
+pub mod gate;
 #[cfg(test)]
 mod tests;
 
@@ -154,8 +155,13 @@ impl Outbound {
     }
 
     /// Resolves `host` once and connects to one of its permitted addresses, so that a second DNS response can't
-    /// substitute an address after the check.
+    /// substitute an address after the check. Fails while the [`gate`] is closed.
     pub async fn connect(&self, host: &str, port: u16) -> Result<TcpStream, RequestError> {
+        gate::check()?;
+        self.connect_past_gate(host, port).await
+    }
+
+    pub(crate) async fn connect_past_gate(&self, host: &str, port: u16) -> Result<TcpStream, RequestError> {
         let resolved = tokio::net::lookup_host((host, port)).await.map_err(RequestError::Connect)?;
         let permitted = self.permitted(resolved).map_err(RequestError::Restricted)?;
         crate::connect::to_any(permitted).await.map_err(RequestError::Connect)

@@ -315,9 +315,10 @@ tables! {
     135 PolicyNames policy_names: ByKey<String, policy_names::Binding>, policy_names::reindex, write_set::none;
     136 LoginNames login_names: ByKey<String, tailnets::login_names::LoginName>, index::none, write_set::none;
     141 ForwardingNotice forwarding_notice: Single<(), Time>, index::none, write_set::none;
+    142 CopyStatusTable copy_status: Single<(), restoration::CopyStatus>, index::none, write_set::none;
 }
 
-fn row<T: Table>(key: impl Borrow<T::Key>, record: &T::Record) -> Row {
+pub(crate) fn row<T: Table>(key: impl Borrow<T::Key>, record: &T::Record) -> Row {
     Row { key: stored_key::<T>(key.borrow()), value: Some(stored_value(record)) }
 }
 

@@ -1,5 +1,5 @@
 use super::*;
-use quorumscale_state::restoration::RestorationEdit;
+use quorumscale_state::restoration::{self, CopyStatus, RestorationEdit};
 use std::net::IpAddr;
 
 /// Returns the first node to join a cluster that was restored after `delay` seconds, or that was not restored.
@@ -12,6 +12,19 @@ fn next_node(prefix: &str, v4_pools: Vec<ipnet::Ipv4Net>, delay: Option<u64>) ->
     }
     let id = world.register("key", Registration { v4_pools, ..registration(1) });
     world.get(id).clone()
+}
+
+#[test]
+fn every_copy_but_a_rehearsal_can_be_confirmed() {
+    use CopyStatus::{Confirmed, Rehearsal, Unconfirmed};
+    for (before, after) in [(Confirmed, Confirmed), (Unconfirmed, Confirmed), (Rehearsal, Rehearsal)] {
+        let mut world = World::with(settings());
+        world.rows.extend(before.row().map(|row| (row.key, row.value.unwrap())));
+        world.state = State::load(world.rows.clone()).unwrap();
+        assert_eq!(restoration::status(&world.state), before);
+        assert_eq!(world.edit(Command::Restoration(RestorationEdit::Confirm)).is_ok(), after == Confirmed);
+        assert_eq!(restoration::status(&world.state), after);
+    }
 }
 
 #[test]

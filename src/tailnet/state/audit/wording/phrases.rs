@@ -19,6 +19,7 @@ pub(super) fn general(action: &str) -> Option<&'static str> {
         "apikey.expire" => "{actor} expired the API key {subject}",
         "backup.request" => "{actor} requested a backup",
         "backup.take" => "{actor} downloaded a backup",
+        "cluster.confirm" => "{actor} confirmed cluster {subject} as production",
         "cluster.import" => "{actor} imported {subject}",
         "cluster.restore" => "{actor} was restored from {subject}",
         "cluster.skip" => "{actor} told the replicas to skip {subject}",
