@@ -12,7 +12,8 @@
 //! replicas' clocks and only moves back through a correction. The inactivity of ephemeral nodes is measured with a
 //! clock in the state that stops while there is no leader: the leader writes at least every 5 s while a node is
 //! inactive, so a gap of more than 10 s between commands means that there was no leader. Inactivity is tracked only
-//! after a node's first map request, and a node that never requests a map is kept for a day.
+//! after a node's first map request, and a node that never requests a map is kept for a day. So is a node that may be
+//! unable to reach the cluster.
 //!
 //! The leader also handles lost replicas:
 //!
@@ -29,7 +30,8 @@ mod tests;
 
 #[allow(clippy::disallowed_types, reason = "the task covers all tailnets")]
 use quorumscale_cluster::tailnets::OpenTailnets;
-use quorumscale_cluster::{Cluster, PeerContact, Unavailable, WriteError};
+use quorumscale_cluster::{Cluster, Concern, PeerContact, Unavailable, WriteError};
+use quorumscale_state::absence::{self, AbsenceEdit};
 #[allow(clippy::disallowed_types, reason = "the task covers all tailnets")]
 use quorumscale_state::tailnets::AcrossTailnets;
 use quorumscale_state::{
@@ -72,6 +74,9 @@ pub async fn run(cluster: Cluster, offline_grace: Duration, stop: CancellationTo
             continue;
         }
         let view = cluster.view();
+        if is_unreachable(&cluster, &view) && absence::has_ephemeral_at_risk(&view) {
+            propose(&cluster, Command::Absence(AbsenceEdit::KeepEphemeral)).await;
+        }
         let due = watch.due(&view, &cluster.peer_contact(), Instant::now(), cluster.now());
         for command in due {
             propose(&cluster, command).await;
@@ -82,6 +87,12 @@ pub async fn run(cluster: Cluster, offline_grace: Duration, stop: CancellationTo
             boxed::spawn(async move { propose(&tailnet, command).await });
         }
     }
+}
+
+/// Returns true if clients cannot connect: the join check fails, or no client has found an unconfirmed copy yet.
+fn is_unreachable(cluster: &Cluster, view: &State) -> bool {
+    cluster.reported(Concern::JoinsFail).is_some()
+        || (!cluster.is_production() && view.runs_with_sessions().next().is_none())
 }
 
 async fn propose(cluster: &Cluster, command: Command) {

@@ -6,10 +6,15 @@
 use crate::apply::{Edited, Transaction};
 use crate::audit::event::Subject;
 use crate::table::{AbsenceClock, AbsentSince, OfflineAlerts};
+#[allow(clippy::disallowed_types, reason = "an outage affects all tailnets")]
+use crate::tailnets::AcrossTailnets;
 use crate::webhook::alert;
-use crate::{Alert, AlertKind, Done, Node, NodeId, Refused, State, node, outbox, table, trash};
+use crate::{Alert, AlertKind, Done, Node, NodeId, Refused, State, Time, node, outbox, restoration, table, trash};
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
+
+/// How long clients may take to find a restored cluster, which includes the time to change its DNS records.
+const AWAITED_FOR: Duration = Duration::from_secs(24 * 60 * 60);
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ObservedTime {
@@ -26,6 +31,8 @@ pub enum AbsenceEdit {
     Observe { cluster: String, seconds: u64, absent: Vec<NodeId> },
     /// Moves a node to the trash, unless it has returned or the settings have changed.
     Delete { node: NodeId, after: Duration, settings_version: u64 },
+    /// Postpones the deletion of offline ephemeral nodes in all tailnets, because clients cannot reach the cluster.
+    KeepEphemeral,
 }
 
 /// Returns the nodes that were reported as offline, and not yet as back.
@@ -36,6 +43,21 @@ pub fn alerted(state: &State) -> impl Iterator<Item = NodeId> {
 /// Returns false for a node that is connected but useless to its peers, for example because its key has expired.
 pub fn is_reachable(state: &State, node: &Node) -> bool {
     state.is_online(node.id) && state.applied_node_access(node).is_granted()
+}
+
+/// Returns true if a client is connected. The replicas' own Funnel ingresses don't count.
+pub fn has_clients(state: &State) -> bool {
+    state.sessions().any(|session| state.node(session.node).is_some_and(|node| !node.ingress))
+}
+
+/// Returns true if a node has not been seen since a recent restore, and may still be looking for the old cluster.
+pub fn is_awaited(state: &State, node: &Node, now: Time) -> bool {
+    restoration::latest(state).is_some_and(|it| node.last_seen <= Some(it.time) && now < it.time + AWAITED_FOR)
+}
+
+/// Returns true if [`AbsenceEdit::KeepEphemeral`] would change anything.
+pub fn has_ephemeral_at_risk(root: &State) -> bool {
+    root.has_current_rules() && root.all_tailnets().any(|tailnet| node::ephemeral::at_risk(tailnet).next().is_some())
 }
 
 /// Returns how long a node has been seen to be away.
@@ -61,6 +83,7 @@ impl AbsenceEdit {
                 outbox::queue(txn, emails)?;
             }
             Self::Observe { cluster, seconds, absent } => observe(txn, cluster, *seconds, absent),
+            Self::KeepEphemeral => node::ephemeral::keep_all(txn),
             Self::Delete { node, after, settings_version } => {
                 let is_due =
                     observed(txn, *node) >= Some(*after) && txn.node(*node).is_some_and(|it| may_delete(txn, it));

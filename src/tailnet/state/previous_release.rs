@@ -57,6 +57,7 @@ pub fn understands(command: &Command) -> bool {
         Command::ApproveLogin { user, .. } if *user == UserId::TAGGED_DEVICES => return false,
         Command::CreatePreAuthKey { note, .. } if note.replaces.is_some() => return false,
         Command::EditLogStream { edit: LogStreamEdit::Seal { .. } } => return false,
+        Command::Absence(crate::absence::AbsenceEdit::KeepEphemeral) => return false,
         Command::EditWebhooks { edit: WebhookEdit::SetUrl { .. } } => return false,
         Command::EditSettings { edit } if edit.omitted_admins.is_some() => return false,
         Command::EditLogStream { edit: LogStreamEdit::Set(config) } if !config.sealed_url.is_empty() => return false,

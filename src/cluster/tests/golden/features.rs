@@ -138,6 +138,7 @@ pub(super) fn proposals(state: &State) -> Vec<Proposal> {
             unwatched: vec![session.node],
             emails: vec![],
         })),
+        feature(Command::Absence(AbsenceEdit::KeepEphemeral)),
         feature(Command::Absence(AbsenceEdit::Delete {
             node: session.node,
             after: Duration::ZERO,

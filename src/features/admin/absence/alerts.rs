@@ -12,6 +12,8 @@ use tokio::time::Instant;
 
 /// How long a node must be back before that is reported, and the time between reports, unless the delay is shorter.
 const PAUSE: Duration = Duration::from_secs(60);
+/// How long clients cache the server's name, whatever its TTL. The last one finds a new address this much later.
+const NAME_CACHE: Duration = Duration::from_secs(10 * 60);
 /// The number of nodes in one report, and of names in an email.
 const MAX_REPORTED: usize = 500;
 const MAX_NAMED: usize = 50;
@@ -21,6 +23,8 @@ pub struct Watch {
     /// Since when each node has differed from its last report.
     changed: BTreeMap<NodeId, Instant>,
     last_report: Option<Instant>,
+    /// Since when any client has been connected.
+    reached_since: Option<Instant>,
     /// The nodes that were connected after the cluster's last fault, which therefore doesn't explain their absence.
     pub reconnected: BTreeSet<NodeId>,
 }
@@ -34,12 +38,17 @@ impl Watch {
     pub async fn round(&mut self, options: &Options, min_delay: Duration) {
         let (view, delay) = (options.cluster.view(), options.setting(key::NODE_OFFLINE_ALERTS_DELAY));
         let selection = Selection::of_nodes(&view, &options.setting(key::NODE_OFFLINE_ALERTS_NODES));
+        self.reached_since = absence::has_clients(&view).then(|| self.reached_since.unwrap_or_else(Instant::now));
+        let is_found = self.reached_since.is_some_and(|since| since.elapsed() >= NAME_CACHE);
         let mut unwatched: BTreeSet<_> = absence::alerted(&view).collect();
         let (before, mut offline, mut online) = (std::mem::take(&mut self.changed), Vec::new(), Vec::new());
         for node in view.nodes().filter(|node| node.wireguard.is_none() && !node.ephemeral && selection.includes(node))
         {
             let is_online = absence::is_reachable(&view, node);
             if is_online != unwatched.remove(&node.id) {
+                continue;
+            }
+            if !is_found && !view.is_online(node.id) && absence::is_awaited(&view, node, options.cluster.now()) {
                 continue;
             }
             // The node may have connected and left between two rounds.

@@ -50,7 +50,9 @@ pub async fn run(options: Options, root: Cluster, mut config: LiveConfig, settle
             _ = quorum.wait_for(|has| !has), if *root.quorum().borrow() => true,
             _ = leadership.wait_for(|leads| !leads), if root.is_leader() => true,
         };
-        let is_working = root.is_leader() && *quorum.borrow() && root.reported(Concern::JoinsFail).is_none();
+        // The clients of an unconfirmed copy may be connected to production.
+        let is_reachable = root.is_production() && root.reported(Concern::JoinsFail).is_none();
+        let is_working = root.is_leader() && *quorum.borrow() && is_reachable;
         options.cluster.report(Concern::OfflineNodes, root.is_leader().then(|| problem(&options)).flatten());
         if std::mem::replace(&mut known, replicas()) != known {
             calm_since = Instant::now();

@@ -20,9 +20,9 @@ pub(super) fn tick(txn: &mut Transaction) -> Outcome {
     while let Some((_, node)) = txn.indexes.expiry.get_min().filter(|(time, _)| *time <= now).cloned() {
         txn.edit_node(node, |node| node.expired = true)?;
     }
-    while let Some((_, node)) = txn.indexes.idle.get_min().filter(|(since, _)| idle_end(txn, *since) <= now).cloned() {
-        node::apply::remove(txn, node);
-    }
+    let inactive = txn.indexes.idle.iter().take_while(|(since, _)| idle_end(txn, *since) <= now);
+    let inactive: Vec<_> = inactive.map(|(_, node)| *node).collect();
+    node::ephemeral::expire(txn, inactive);
     while let Some((_, id)) = txn.indexes.login_deadline.get_min().filter(|(time, _)| *time <= now).cloned() {
         txn.delete::<Logins>(&id);
     }

@@ -6,6 +6,7 @@ pub(crate) mod apply;
 pub(crate) mod approval;
 pub(crate) mod audit;
 pub(crate) mod client_update;
+pub(crate) mod ephemeral;
 pub(crate) mod fixed_addresses;
 pub(crate) mod former_names;
 pub(crate) mod names;

@@ -1,11 +1,14 @@
 //! Applies client reports: opened and closed streams, and node updates.
 
-use super::names;
+use super::{ephemeral, names};
 use crate::apply::Transaction;
 use crate::table::{DuplicateSessions, Nodes, Sessions};
 #[allow(clippy::disallowed_types, reason = "implements tailnets")]
 use crate::tailnets::AcrossTailnets;
-use crate::{ClientReport, Done, Node, NodeId, NodeUpdate, Outcome, Refused, ReplicaId, Standing, State, Time, login};
+use crate::{
+    ClientReport, Done, Node, NodeId, NodeUpdate, Outcome, Refused, ReplicaId, Standing, State, Time, login,
+    restoration,
+};
 use quorumscale_tailcfg::Hostinfo;
 use serde::{Deserialize, Serialize};
 use std::ops::RangeInclusive;
@@ -135,6 +138,10 @@ pub(crate) fn close_where(txn: &mut Transaction, should_close: impl Fn(&SessionI
     let sessions: Vec<_> = txn.sessions().filter(should_close).collect();
     for session in sessions {
         close(txn, session);
+        // The client may know only the address of a replica that a recovery or a removal has dropped.
+        if txn.has_current_rules() && txn.replica(session.replica).is_none() {
+            ephemeral::keep(txn, session.node);
+        }
     }
 }
 
@@ -179,17 +186,17 @@ fn open(txn: &mut Transaction, session: SessionId, update: &NodeUpdate) -> Resul
 
 /// Closes a session. An already closed session is not an error, because its replica may not have seen the close yet.
 fn close(txn: &mut Transaction, session: SessionId) {
-    if !txn.tables.sessions.contains_key(&session) {
-        return;
-    }
+    let Some(opened) = txn.tables.sessions.get(&session).map(|time| **time) else { return };
     txn.delete::<Sessions>(&session);
     if txn.is_online(session.node) {
         return;
     }
     let Some(node) = txn.node(session.node).cloned() else { return };
-    let now = txn.now();
+    // A session from a backup shows only that the node was online when the backup was saved.
+    let saved = restoration::latest(txn).map(|restoration| restoration.data_time);
+    let last_seen = saved.filter(|saved| opened <= *saved && txn.has_current_rules()).unwrap_or(txn.now());
     let idle_since = node.ephemeral.then(|| txn.leader_time());
-    txn.put::<Nodes>(node.id, Node { last_seen: Some(now), idle_since, ..Node::clone(&node) });
+    txn.put::<Nodes>(node.id, Node { last_seen: Some(last_seen), idle_since, ..Node::clone(&node) });
 }
 
 /// Stores an update. Empty values never overwrite stored ones, because a stream and a lite update can arrive in either

@@ -176,7 +176,6 @@ fn client_can_request_ephemeral_node() {
     }
     let permanent = world.register("lasting", registration(3));
     world.open(permanent, 9);
-    world.close(permanent, 9);
     wait_with_a_leader(&mut world, 120);
     assert_eq!(world.state.nodes().map(|node| node.id).collect::<Vec<_>>(), [permanent]);
 }
@@ -207,6 +206,94 @@ fn ephemeral_ttl_pauses_without_leader() {
     assert!(world.state.node(id).is_some(), "at most 119 s with a leader have passed");
     wait_with_a_leader(&mut world, 6);
     assert!(world.state.node(id).is_none());
+}
+
+/// Returns a world with a connected ephemeral node and a connected permanent node.
+fn job_and_server() -> (World, NodeId, NodeId) {
+    let mut world = World::new();
+    world.ok(Command::ReplicaUp(replica(1, 1)));
+    world.key("ci", Owner::User(UserId(1)), true, true);
+    let (job, server) = (world.register("ci", registration(1)), world.node(2));
+    world.open(job, 1);
+    world.open(server, 2);
+    (world, job, server)
+}
+
+/// Checks that an offline node outlasts its timeout, and that the timeout applies again after it has returned.
+#[track_caller]
+fn assert_kept_until_it_returns(world: &mut World, job: NodeId, server: NodeId) {
+    wait_with_a_leader(world, 200);
+    world.open(server, 3);
+    wait_with_a_leader(world, 900);
+    assert!(world.state.node(job).is_some(), "a node that could not reach the cluster should not be deleted");
+    world.open(job, 4);
+    world.close(job, 4);
+    wait_with_a_leader(world, 120);
+    assert!(world.state.node(job).is_none());
+}
+
+#[test]
+fn ephemeral_node_survives_a_restore_that_other_clients_find_first() {
+    for was_online in [true, false] {
+        let (mut world, job, server) = job_and_server();
+        if !was_online {
+            world.close(job, 1);
+        }
+        let saved = world.now;
+        world.wait(3600);
+        let begin =
+            quorumscale_state::restoration::RestorationEdit::Begin { replica: ReplicaId(1), source: "a".into() };
+        world.edit(Command::Restoration(begin)).unwrap();
+        world.wait(15);
+        world.ok(Command::CloseSessionsOf { replica: ReplicaId(1), incarnation: 1 });
+        assert_eq!(world.get(job).last_seen, Some(saved));
+        let is_awaited = |days: u64| {
+            absence::is_awaited(&world.state, world.get(job), world.now + Duration::from_secs(days * 24 * 3600))
+        };
+        assert_eq!([is_awaited(0), is_awaited(1)], [true, false]);
+        world.open(server, 3);
+        assert_kept_until_it_returns(&mut world, job, server);
+    }
+}
+
+#[test]
+fn ephemeral_node_survives_the_loss_of_its_replica() {
+    let (mut world, job, server) = job_and_server();
+    world.ok(Command::ReplicaRemoved(ReplicaId(1)));
+    world.open(server, 3);
+    assert_kept_until_it_returns(&mut world, job, server);
+}
+
+#[test]
+fn ephemeral_node_survives_when_all_clients_disconnect() {
+    let (mut world, job, server) = job_and_server();
+    world.close(server, 2);
+    wait_with_a_leader(&mut world, 50);
+    world.close(job, 1);
+    assert_kept_until_it_returns(&mut world, job, server);
+}
+
+#[test]
+fn ephemeral_node_that_leaves_last_is_deleted_on_time() {
+    let (mut world, job, server) = job_and_server();
+    world.close(server, 2);
+    world.wait(3600);
+    world.close(job, 1);
+    wait_with_a_leader(&mut world, 120);
+    assert!(world.state.node(job).is_none());
+}
+
+#[test]
+fn ephemeral_node_survives_while_joins_fail() {
+    let (mut world, job, server) = job_and_server();
+    assert!(!absence::has_ephemeral_at_risk(&world.state));
+    world.close(job, 1);
+    assert!(absence::has_ephemeral_at_risk(&world.state));
+    let keep = Command::Absence(absence::AbsenceEdit::KeepEphemeral);
+    assert!(!quorumscale_state::previous_release::understands(&keep));
+    world.ok(keep);
+    assert!(!absence::has_ephemeral_at_risk(&world.state), "the leader would repeat the command");
+    assert_kept_until_it_returns(&mut world, job, server);
 }
 
 #[test]
