@@ -3,7 +3,7 @@
  *
  * FAILING_DISK         the directory
  * FAILING_DISK_SWITCH  the control file, whose first character selects the calls that fail:
- *                      s (syncs) or w (writes and syncs)
+ *                      s (syncs) or w (writes and syncs). With h, syncs hang until the file changes
  *
  * Each failed call is logged with its path to FAILING_DISK_SWITCH.log. */
 #define _GNU_SOURCE
@@ -47,12 +47,16 @@ static int should_fail(int fd, const char *call, int is_sync) {
     char letter = mode();
     const char *directory = getenv("FAILING_DISK");
     char link[64], path[PATH_MAX];
-    if (!directory || !(letter == 'w' || (letter == 's' && is_sync))) goto pass;
+    if (!directory || !(letter == 'w' || ((letter == 's' || letter == 'h') && is_sync))) goto pass;
     snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
     ssize_t length = readlink(link, path, sizeof path - 1);
     if (length < 0) goto pass;
     path[length] = 0;
     if (strncmp(path, directory, strlen(directory)) != 0) goto pass;
+    if (letter == 'h') {
+        while (mode() == 'h') usleep(50000);
+        goto pass;
+    }
     log_failure(call, path);
     errno = EIO;
     return 1;

@@ -39,6 +39,11 @@ impl FailingDisk {
         std::fs::write(&self.switch, letter).expect("the switch file is writable");
     }
 
+    /// Makes syncs block until [`Self::heal`].
+    pub fn hang(&self) {
+        std::fs::write(&self.switch, "h").expect("the switch file is writable");
+    }
+
     /// Stops injecting errors, and returns the failed calls with their paths.
     pub fn heal(&self) -> Vec<String> {
         std::fs::remove_file(&self.switch).expect("the switch file exists");

@@ -144,6 +144,16 @@ impl Lan {
         eventually("the replica stops", TIMEOUT, || process.exit_status().is_some()).await;
     }
 
+    /// Kills a replica, and starts an empty one at its address that waits for `cluster add`.
+    pub fn replace_with_waiting(&mut self, id: u64) {
+        self.replica(id).kill();
+        std::fs::remove_dir_all(self.replica(id).dir.join("data")).expect("the data can be deleted");
+        self.reconfigure(id, &format!("\n  id: {id}\n"), &format!("\n  id: {}\n", id + 3));
+        let others: Vec<u64> = REPLICAS.into_iter().filter(|other| *other != id).collect();
+        self.reconfigure(id, &peer_list(&REPLICAS), &peer_list(&others));
+        self.replica(id).start();
+    }
+
     /// Drops the traffic between a replica and its peers. Clients still reach it.
     pub fn partition(&self, id: u64) {
         for peer in REPLICAS.map(host_of).map(address_of).into_iter().filter(|peer| *peer != address_of(host_of(id))) {
@@ -249,9 +259,14 @@ fn has_address(process: u32, address: IpAddr) -> bool {
     std::fs::read_to_string(format!("/proc/{process}/net/{file}")).is_ok_and(|table| table.contains(&entry))
 }
 
+fn peer_list(replicas: &[u64]) -> String {
+    let entry = |id: &u64| format!("{{ id: {id}, address: \"{}:7946\" }}", address_of(host_of(*id)));
+    replicas.iter().map(entry).collect::<Vec<_>>().join(", ")
+}
+
 fn config_file(id: u64, server_url: &str) -> String {
     let address = address_of(host_of(id));
-    let peers = REPLICAS.map(|id| format!("{{ id: {id}, address: \"{}:7946\" }}", address_of(host_of(id)))).join(", ");
+    let peers = peer_list(&REPLICAS);
     format!(
         "server_url: {server_url}
 listen_addr: \"[::]:8080\"

@@ -166,6 +166,20 @@ impl Network {
         self.rule(id, &["-A", "OUTPUT", "-o", "peers", "-p", "tcp", "--dport", PEER_PORT, "-j", "DROP"]);
     }
 
+    /// Drops the full-size packets that a replica receives from its peers, like an MTU black hole.
+    pub fn drop_large_packets(&self, id: u64) {
+        let rule = ["-A", "INPUT", "-p", "tcp", "-m", "multiport", "--ports", PEER_PORT];
+        self.rule(id, &[&rule[..], &["-m", "length", "--length", "1450:65535", "-j", "DROP"]].concat());
+    }
+
+    /// Drops all of a replica's traffic, on both networks, except for the connections between peer ports.
+    pub fn keep_only_peer_port(&self, id: u64) {
+        for (chain, interface) in [("INPUT", "-i"), ("OUTPUT", "-o")] {
+            self.rule(id, &["-A", chain, "-p", "tcp", "-m", "multiport", "--ports", PEER_PORT, "-j", "ACCEPT"]);
+            self.rule(id, &["-A", chain, "!", interface, "lo", "-j", "DROP"]);
+        }
+    }
+
     /// Drops a random fraction of a replica's inbound peer traffic.
     pub fn add_packet_loss(&self, id: u64) {
         let rule = ["-A", "INPUT", "-i", "peers", "-m", "statistic", "--mode", "random", "--probability", LOSS_RATE];
