@@ -280,6 +280,14 @@ groups:
           summary: "A bug crashes a write, a task or a node's map ({{ $labels.kind }})."
           action: "\"cluster status\" names it. See docs/guides/outages.md."
 
+      - alert: QuorumscaleNotConfirmed
+        expr: max(quorumscale_status_problem{job="quorumscale", kind="unconfirmed"}) == 1
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "A restored or recovered cluster holds back its DNS changes, webhooks, email and backups."
+          action: "If it is production, run \"cluster confirm\". See docs/guides/backups.md."
+
       - alert: QuorumscaleNodesNeedAttention
         expr: >-
           max by (kind) (quorumscale_status_problem{job="quorumscale",

@@ -17,7 +17,7 @@ mod upgrade;
 use super::client::CHANGE_TIMEOUT;
 use super::context::Context;
 use super::error::Error;
-use super::go_format;
+use super::{go_format, production};
 use clap::{Args, Subcommand};
 use quorumscale_api::route::V1;
 use quorumscale_api::types::ClusterAnswer;
@@ -122,7 +122,16 @@ enum Command {
     ///
     /// Stop the surviving replica, then run this command on its machine with its configuration. The command shows what
     /// may be lost and asks for confirmation. In a StatefulSet, run the command in the running pod, which then restarts.
-    Recover,
+    Recover {
+        /// Confirm the recovered cluster as production, so that it changes DNS, sends webhooks and uses shared storage
+        #[arg(long)]
+        production: bool,
+    },
+    /// Confirm a restored or recovered cluster as production
+    ///
+    /// Until then, the cluster serves the clients that reach it, but holds back DNS changes, the virtual IP, certificate
+    /// orders, webhooks, email, the log stream, token refreshes and backups to shared storage. This cannot be undone.
+    Confirm,
     /// Prepare a StatefulSet for a new number of replicas
     ///
     /// Removes the replicas of departing pods before Kubernetes stops them, and fails if that would lose the quorum. The
@@ -166,7 +175,8 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
         Command::Remove(selector) => remove(context, selector.required()?).await,
         Command::RotateSecret => rotate_secret(context).await,
         Command::Snapshot(group) => snapshot::run(context, group).await,
-        Command::Recover => recover::run(context).await,
+        Command::Recover { production } => recover::run(context, production).await,
+        Command::Confirm => confirm(context).await,
         Command::Resize(args) => stateful_set::resize(context, &args).await,
         Command::Bootstrap => stateful_set::bootstrap(context),
         Command::SkipEntry { index, same_kind } => {
@@ -273,6 +283,12 @@ async fn remove(context: &mut Context<'_>, id: u64) -> Result<(), Error> {
     }
     let response: Value = client.call("removing replica", V1::removeMember.at([&id])).await?;
     context.show(format!("Replica {id} removed"), &response)
+}
+
+async fn confirm(context: &mut Context<'_>) -> Result<(), Error> {
+    context.require_confirmation(&format!("{}\nConfirm this cluster as production?", production::EFFECTS))?;
+    let _: Value = context.client()?.call("confirming the cluster", V1::confirmCluster).await?;
+    context.show("The cluster is confirmed as production", &json!({ "confirmed": true }))
 }
 
 async fn rotate_secret(context: &mut Context<'_>) -> Result<(), Error> {

@@ -62,6 +62,7 @@ mod output;
 mod parse;
 mod policy;
 mod preauthkeys;
+mod production;
 mod recorder;
 mod recordings;
 mod reference;

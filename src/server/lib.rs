@@ -123,6 +123,7 @@ async fn serve(mut config: Config) -> Result<(), StartError> {
         Cluster::start(cluster_options::of(&config)).await.map_err(|e| StartError::new("starting the cluster", e))?
     };
     cluster.install_clock();
+    cluster.install_gate();
     let history = History::new(&cluster);
     if config.get(key::DEVICES_APPROVAL) {
         // Device approval only takes effect once this replica's record is written, so block registration until then.

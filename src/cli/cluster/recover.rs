@@ -6,20 +6,22 @@ use super::stateful_set;
 use super::status::{can_write, get_status};
 use crate::cli::context::Context;
 use crate::cli::error::Error;
+use crate::cli::production;
 use crate::cli::table::{Cell, Table, TableStyle};
 use quorumscale_cluster::recover::{Recovery, RecoveryPlan, Survivors};
 use quorumscale_cluster::stateful_set::stored_id;
 use quorumscale_state::ReplicaId;
+use quorumscale_state::restoration::CopyStatus;
 use serde_json::json;
 
-pub(super) async fn run(context: &mut Context<'_>) -> Result<(), Error> {
+pub(super) async fn run(context: &mut Context<'_>, is_production: bool) -> Result<(), Error> {
     let config = quorumscale_config::load(context.globals.config.as_deref(), &context.environment)
         .map_err(|error| Error::message(format!("loading configuration: {error}")))?
         .config;
     let running = running_pod(context, &config).await?;
     check_data_dir_owner(&config.data_dir)?;
     if let Some(id) = running {
-        return stateful_set::request_recovery(context, &config, id);
+        return stateful_set::request_recovery(context, &config, id, is_production);
     }
     let stored = match config.cluster.stateful_set {
         Some(_) => stored_id(&config.data_dir).map_err(|error| Error::message(error.to_string()))?,
@@ -44,14 +46,20 @@ pub(super) async fn run(context: &mut Context<'_>) -> Result<(), Error> {
     )) {
         return context.show("Cluster not recovered", &json!({ "Result": "Cluster not recovered", "plan": plan }));
     }
-    let (cluster, copy) = recovery.run().await.map_err(|error| Error::message(error.to_string()))?;
+    let status = match recovery.status() {
+        CopyStatus::Rehearsal => CopyStatus::Rehearsal,
+        _ => production::choose(context, is_production),
+    };
+    let (cluster, copy) =
+        recovery.with_status(status).run().await.map_err(|error| Error::message(error.to_string()))?;
     let next = match config.cluster.stateful_set {
         Some(_) => "start this pod, and the others join it".into(),
         None => format!("start replica {id}, then run \"{} cluster invite\" for each new server", context.invocation()),
     };
     let line =
         format!("Recovered as cluster {cluster}; the previous data was saved in {}. Next: {next}", copy.display());
-    context.show(line, &json!({ "cluster_id": cluster, "copy": copy, "plan": plan }))
+    let line = line + &production::reminder(status, &context.invocation());
+    context.show(line, &json!({ "cluster_id": cluster, "copy": copy, "plan": plan, "status": status }))
 }
 
 /// Returns the replica's ID if it is a pod that runs without a quorum, or `None` if the server is stopped. Any other

@@ -81,7 +81,12 @@ fn headline(answer: &ClusterAnswer) -> (String, Color) {
         None => ("DEGRADED", Color::Yellow),
     };
     let tolerates = tolerates(status.failures_tolerated);
-    (format!("{label}: {healthy_count} of {total} {replicas}, leader {leader}, {tolerates}"), status_color)
+    let copy = match (answer.rehearsal, answer.unconfirmed) {
+        (true, _) => "; REHEARSAL",
+        (false, true) => "; NOT CONFIRMED as production",
+        (false, false) => "",
+    };
+    (format!("{label}: {healthy_count} of {total} {replicas}, leader {leader}, {tolerates}{copy}"), status_color)
 }
 
 fn next_steps(status: &ClusterStatus, program: &str) -> Vec<String> {

@@ -5,6 +5,7 @@ use super::encryption::EncryptionArgs;
 use crate::cli::backup_source::{Source, SourceArgs, read_file};
 use crate::cli::context::Context;
 use crate::cli::error::Error;
+use crate::cli::production::{self, ProductionArgs};
 use crate::cli::table::{Table, TableStyle};
 use clap::{Args, Subcommand};
 use quorumscale_api::route::V1;
@@ -66,6 +67,8 @@ enum Command {
         file: File,
         #[command(flatten)]
         source: SourceArgs,
+        #[command(flatten)]
+        purpose: ProductionArgs,
     },
 }
 
@@ -100,7 +103,7 @@ pub(in crate::cli) async fn run(context: &mut Context<'_>, group: Group) -> Resu
             let text = describe(&contents, context.terminal.style());
             context.show(text.trim_end(), &contents)
         }
-        Command::Restore { file, source } => restore(context, &file, &source).await,
+        Command::Restore { file, source, purpose } => restore(context, &file, &source, &purpose).await,
     }
 }
 
@@ -153,7 +156,12 @@ async fn save(context: &mut Context<'_>, file: &File, stale: bool) -> Result<(),
     context.show(line, &contents)
 }
 
-async fn restore(context: &mut Context<'_>, file: &File, source: &SourceArgs) -> Result<(), Error> {
+async fn restore(
+    context: &mut Context<'_>,
+    file: &File,
+    source: &SourceArgs,
+    purpose: &ProductionArgs,
+) -> Result<(), Error> {
     let path = file.path()?;
     let config = quorumscale_config::load(context.globals.config.as_deref(), &context.environment)
         .map_err(|error| Error::message(format!("loading configuration: {error}")))?
@@ -194,7 +202,9 @@ async fn restore(context: &mut Context<'_>, file: &File, source: &SourceArgs) ->
     if !context.confirm(&format!("Do you want to restore into {}?", config.data_dir.display())) {
         return context.show("Snapshot not restored", &json!({ "Result": "Snapshot not restored" }));
     }
-    let cluster = prepared.run().await.map_err(backup_error)?;
+    let status = purpose.choose(context);
+    let report = purpose.is_rehearsal().then(|| format!("\n\n{}", production::report(prepared.backup())));
+    let cluster = prepared.with_status(status).run().await.map_err(backup_error)?;
     let line = match config.cluster.stateful_set {
         Some(_) => format!("Restored as cluster {cluster}. This pod now starts with that data, and the others join it"),
         None => format!(
@@ -204,7 +214,8 @@ async fn restore(context: &mut Context<'_>, file: &File, source: &SourceArgs) ->
             context.invocation()
         ),
     };
-    context.show(line, &json!({ "cluster_id": cluster, "snapshot": contents }))
+    let line = line + &production::reminder(status, &context.invocation()) + &report.unwrap_or_default();
+    context.show(line, &json!({ "cluster_id": cluster, "snapshot": contents, "status": status }))
 }
 
 fn describe(contents: &Contents, style: TableStyle) -> String {

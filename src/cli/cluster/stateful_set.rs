@@ -3,6 +3,7 @@
 use super::data_dir::check_data_dir_owner;
 use crate::cli::context::Context;
 use crate::cli::error::Error;
+use crate::cli::production;
 use clap::Args;
 use quorumscale_cluster::has_data;
 use quorumscale_cluster::stateful_set::{self, PeerAddress};
@@ -78,7 +79,12 @@ pub(super) fn bootstrap(context: &mut Context<'_>) -> Result<(), Error> {
 }
 
 /// Makes a running pod without a quorum restart and recover the cluster.
-pub(super) fn request_recovery(context: &mut Context<'_>, config: &Config, id: u64) -> Result<(), Error> {
+pub(super) fn request_recovery(
+    context: &mut Context<'_>,
+    config: &Config,
+    id: u64,
+    is_production: bool,
+) -> Result<(), Error> {
     context.eprintln(&format!(
         "Plan: this pod restarts, and replica {id} becomes a new cluster that the other pods join.\nLost: any changes \
          that only the other replicas had. The pod does not recover if it finds a quorum or a pod with newer data."
@@ -86,9 +92,11 @@ pub(super) fn request_recovery(context: &mut Context<'_>, config: &Config, id: u
     context.require_confirmation(&format!(
         "Only continue if the other volumes are permanently lost. Create a new cluster from replica {id}?"
     ))?;
-    stateful_set::request_recovery(&config.data_dir).map_err(|error| unwritable(config, &error))?;
+    let status = production::choose(context, is_production);
+    stateful_set::request_recovery(&config.data_dir, status).map_err(|error| unwritable(config, &error))?;
     let line = "Recovery requested. The pod will restart and log the result";
-    context.show(line, &json!({ "Result": line }))
+    let text = line.to_owned() + &production::reminder(status, &context.invocation());
+    context.show(text, &json!({ "Result": line }))
 }
 
 fn unwritable(config: &Config, error: &std::io::Error) -> Error {

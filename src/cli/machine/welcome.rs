@@ -3,10 +3,12 @@
 use super::super::context::Context;
 use super::super::error::Error;
 use crate::cli::client::Client;
+use crate::cli::production;
 use quorumscale_api::route::V1;
 use quorumscale_api::types::InvitationList;
 use quorumscale_cluster::{ClusterStatus, MemberStatus};
 use quorumscale_settings::INITIAL_SETTINGS;
+use quorumscale_state::restoration::CopyStatus;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
@@ -97,11 +99,27 @@ async fn finish(
         has_users = users.is_ok_and(|list| list["users"][0].is_object());
     }
     let url = status.client_access.as_ref().map_or(config.server_url.as_str(), |access| &access.server_url);
-    if matches!(config.tls, Some(quorumscale_config::Tls::Acme(_))) && url.starts_with("https:") {
+    let copy = copy_status(client).await;
+    let orders_certificate = matches!(config.tls, Some(quorumscale_config::Tls::Acme(_))) && url.starts_with("https:");
+    if orders_certificate && copy == CopyStatus::Confirmed {
         await_certificate(context, client).await?;
     }
-    let text = warnings(&status) + &next_steps(&status, url, has_users, &context.invocation());
+    let program = context.invocation();
+    let mut text = warnings(&status) + &next_steps(&status, url, has_users, &program);
+    text += &production::reminder(copy, &program);
+    if let Ok(report) = std::fs::read_to_string(config.data_dir.join(production::REPORT_FILE)) {
+        text += &format!("\n\n{report}");
+    }
     context.show(text, &status)
+}
+
+async fn copy_status(client: &Client) -> CopyStatus {
+    let status: serde_json::Value = client.call("getting cluster status", V1::getCluster).await.unwrap_or_default();
+    match (status["rehearsal"] == true, status["unconfirmed"] == true) {
+        (true, _) => CopyStatus::Rehearsal,
+        (false, true) => CopyStatus::Unconfirmed,
+        (false, false) => CopyStatus::Confirmed,
+    }
 }
 
 /// Waits for the first certificate, without which none of the next steps work.

@@ -112,9 +112,11 @@ impl ScheduledBackups {
     async fn follow_schedule(&self, schedule: Option<BackupSchedule>) {
         remove_outgoing(&self.source.options().data_dir).await;
         let Some(schedule) = schedule else { return std::future::pending().await };
+        let is_confined = schedule == schedule.confined_to(&self.source.options().data_dir);
         let mut keeper = loop {
             // A cluster has an ID once it has started.
-            match self.source.cluster_id() {
+            // A copy starts with the schedule in its configuration file, whose destinations may be production's.
+            match self.source.cluster_id().filter(|_| is_confined || self.source.is_confirmed()) {
                 Some(cluster) => break Keeper::new(self.source.clone(), schedule, &cluster),
                 None => tokio::time::sleep(Duration::from_secs(1)).await,
             }

@@ -9,6 +9,7 @@ use crate::keys::store::KeyStore;
 use crate::raft::node::RaftNode;
 use crate::read::Reader;
 use bytes::Bytes;
+use quorumscale_state::restoration::{self, CopyStatus};
 use quorumscale_state::{ReplicaId, State, Time};
 use quorumscale_util::boxed;
 use quorumscale_util::sensitive::Sensitive;
@@ -66,6 +67,11 @@ pub struct BackupSource {
 impl BackupSource {
     pub fn new(node: &Arc<RaftNode>, clocks: &Arc<PeerClocks>, keys: &Arc<KeyStore>, reader: &Arc<Reader>) -> Self {
         Self { node: node.clone(), clocks: clocks.clone(), keys: keys.clone(), reader: reader.clone() }
+    }
+
+    /// Returns false for a restored or recovered cluster that is not confirmed as production.
+    pub fn is_confirmed(&self) -> bool {
+        restoration::status(&self.node.feed().view()) == CopyStatus::Confirmed
     }
 
     /// Returns a backup: see [`crate::Cluster::backup`].

@@ -13,6 +13,7 @@ use crate::replica::initial_state::remove_bootstrap_marker;
 use crate::store::{StoredReplica, has_data};
 use crate::wire::Pod;
 use crate::{InitialState, NEW_CLUSTER, Options, StartError};
+use quorumscale_state::restoration::CopyStatus;
 use quorumscale_state::{ReplicaId, Time};
 use quorumscale_util::boxed;
 use std::path::Path;
@@ -99,14 +100,16 @@ impl Joiner<'_> {
     /// Returns the ID in the data directory. If there is none that is still valid, empties the directory.
     async fn resume(&self) -> Result<Option<ReplicaId>, StartError> {
         let data_dir = &self.options.data_dir;
-        let wants_recovery = volume::take_recovery_request(data_dir).map_err(io_error(data_dir))?;
+        let recovery = volume::take_recovery_request(data_dir).map_err(io_error(data_dir))?;
         let path = data_dir.clone();
         let read = move || if was_removed(&path) { Ok(None) } else { StoredReplica::read(&path) };
         let stored = boxed::spawn_blocking(read).await.map_err(std::io::Error::other);
         if let Some(stored) = stored.map_err(io_error(data_dir))??
             && self.is_current(&stored).await?
         {
-            if wants_recovery && let Err(error) = self.recover(stored.id).await {
+            if let Some(status) = recovery
+                && let Err(error) = self.recover(stored.id, status).await
+            {
                 tracing::error!("the cluster was not recovered: {error}");
             }
             return Ok(Some(stored.id));
@@ -145,7 +148,7 @@ impl Joiner<'_> {
         }
     }
 
-    async fn recover(&self, id: ReplicaId) -> Result<(), RecoverError> {
+    async fn recover(&self, id: ReplicaId, status: CopyStatus) -> Result<(), RecoverError> {
         let survivor = Survivors {
             id,
             data_dir: self.options.data_dir.clone(),
@@ -153,7 +156,7 @@ impl Joiner<'_> {
             secret_path: self.options.secret_path.clone(),
             previous_secret_path: self.options.previous_secret_path.clone(),
         };
-        let (cluster, copy) = Recovery::plan_recovery(survivor).await?.run().await?;
+        let (cluster, copy) = Recovery::plan_recovery(survivor).await?.with_status(status).run().await?;
         tracing::warn!("recovered as cluster {cluster}; the previous data was saved in {}", copy.display());
         Ok(())
     }

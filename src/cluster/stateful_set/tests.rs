@@ -9,6 +9,7 @@ use crate::store::Store;
 use crate::testing::{TIMEOUT, create, eventually, record, settings, survive_fatal_errors};
 use crate::{MembershipError, has_data, wire};
 use quorumscale_state::Time;
+use quorumscale_state::restoration::CopyStatus;
 use quorumscale_state::{COMMAND_FORMAT, ReplicaId};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -276,8 +277,9 @@ async fn lost_majority_waits_for_recovery() {
     for ordinal in [0, 1] {
         pods.wait_for_reason(ordinal, "run \"quorumscale cluster recover\" in pod 2").await;
     }
-    request_recovery(&pods.volume(2)).unwrap();
+    request_recovery(&pods.volume(2), CopyStatus::Confirmed).unwrap();
     pods.wait_for_voters(&[11, 12, 3]).await;
+    assert!(pods.at(2).is_production());
     pods.assert_has_alice(0).await;
     pods.stop_all().await;
 }
@@ -287,7 +289,7 @@ async fn recovery_is_refused_while_there_is_a_quorum() {
     let mut pods = Pods::started(3).await;
     let cluster_id = pods.at(0).status().await.cluster_id;
     pods.stop(2).await;
-    request_recovery(&pods.volume(2)).unwrap();
+    request_recovery(&pods.volume(2), CopyStatus::Unconfirmed).unwrap();
     pods.start(2);
     pods.wait_for_voters(&[1, 2, 3]).await;
     assert_eq!(pods.at(2).status().await.cluster_id, cluster_id);

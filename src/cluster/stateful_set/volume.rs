@@ -3,6 +3,7 @@
 use crate::peer_monitor::removal_marker;
 use crate::store::{StoreError, StoredReplica};
 use quorumscale_state::ReplicaId;
+use quorumscale_state::restoration::CopyStatus;
 use std::fs;
 use std::io;
 use std::path::Path;
@@ -11,6 +12,8 @@ use std::path::Path;
 pub const PREVIOUS: &str = "previous-replica";
 /// A marker file that requests a recovery at the next start.
 const RECOVER: &str = "recover";
+/// The content of that file if the recovered cluster is confirmed.
+const PRODUCTION: &str = "production";
 /// The directories that hold a replica's data.
 const DATA: [&str; 2] = ["snapshots", "store"];
 
@@ -26,21 +29,22 @@ pub fn allow_bootstrap(data_dir: &Path) -> io::Result<()> {
 
 /// Makes the running pod restart and [recover](crate::recover) its cluster. A container has no other way to do that,
 /// because it stops together with the server.
-pub fn request_recovery(data_dir: &Path) -> io::Result<()> {
-    fs::write(data_dir.join(RECOVER), "")
+pub fn request_recovery(data_dir: &Path, status: CopyStatus) -> io::Result<()> {
+    fs::write(data_dir.join(RECOVER), if status == CopyStatus::Confirmed { PRODUCTION } else { "" })
 }
 
 pub fn is_recovery_requested(data_dir: &Path) -> bool {
     data_dir.join(RECOVER).exists()
 }
 
-/// Deletes a request for a recovery, so that it cannot take effect at a later start. Returns true if there was one.
-pub fn take_recovery_request(data_dir: &Path) -> io::Result<bool> {
+/// Deletes a request for a recovery, so that it cannot take effect at a later start. Returns the requested status.
+pub fn take_recovery_request(data_dir: &Path) -> io::Result<Option<CopyStatus>> {
     if !is_recovery_requested(data_dir) {
-        return Ok(false);
+        return Ok(None);
     }
+    let is_confirmed = fs::read(data_dir.join(RECOVER))? == PRODUCTION.as_bytes();
     fs::remove_file(data_dir.join(RECOVER))?;
-    sync(data_dir).map(|()| true)
+    sync(data_dir).map(|()| Some(if is_confirmed { CopyStatus::Confirmed } else { CopyStatus::Unconfirmed }))
 }
 
 /// Moves the replica's data to [`PREVIOUS`], which leaves the pod empty. The marker of a removed replica exists until

@@ -75,6 +75,8 @@ pub enum Concern {
     /// Clients have to log in again after a restore.
     Stranded,
     TwoSecrets,
+    /// A restored or recovered cluster is not confirmed as production.
+    Unconfirmed,
     Unstable,
     UpgradeDropped,
     VirtualIp,

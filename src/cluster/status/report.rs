@@ -203,6 +203,7 @@ impl StatusReporter {
         });
         let of = |concern: Concern| move |text| (concern, text);
         let mut findings: Vec<_> = unreachable.map(of(Concern::ReplicaUnreachable)).collect();
+        findings.extend(restoration::status(&view).warning().map(of(Concern::Unconfirmed)));
         findings.extend(two_secrets(responses).map(of(Concern::TwoSecrets)));
         findings.extend(mixed_releases(members).map(of(Concern::MixedReleases)));
         findings.extend(preferred.map(of(Concern::PreferredLeader)));

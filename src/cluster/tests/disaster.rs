@@ -82,6 +82,7 @@ async fn restore_with_new_secret_keeps_server_keys() {
     assert!(view.users().count() == 80 && view.user_by_name("too-late").is_none());
     let again = save(replicas.at(1), replicas.dir.path().join("again")).await;
     assert_eq!(hashes(&again), hashes(&saved));
+    assert!(!replicas.at(1).is_production());
 
     replicas.start_all(&[2, 3]).await;
     let place = replicas.replica(2).bootstrap.determine_role().await.unwrap();
@@ -97,6 +98,10 @@ async fn restore_with_new_secret_keeps_server_keys() {
     create(replicas.at(3), "afterwards").await;
     assert_eq!(replicas.at(2).linearizable().await.unwrap().users().count(), 81);
     assert_eq!(replicas.at(3).noise_key().unwrap(), noise);
+    assert!(!replicas.at(2).is_production(), "a replica that joins a copy is held back too");
+    let confirm = quorumscale_state::restoration::RestorationEdit::Confirm;
+    replicas.at(3).write(quorumscale_state::Command::Restoration(confirm)).await.unwrap();
+    tokio::time::timeout(crate::testing::TIMEOUT, replicas.at(2).until_production()).await.unwrap();
     assert!(replicas.at(2).verify().await.unwrap().equal);
     let leader = replicas.leader_of(&[1, 2, 3]).await;
     replicas.stop(leader).await;
@@ -204,6 +209,7 @@ async fn recovery_keeps_acknowledged_writes() {
     assert!(copy.join("store").exists());
     replicas.start_all(&[1]).await;
     let status = replicas.at(1).status().await;
+    assert!(status.warnings.iter().any(|warning| warning.contains("cluster confirm")), "{:?}", status.warnings);
     assert_eq!((status.cluster_id, status.members.len()), (cluster, 1));
     assert_eq!(replicas.at(1).linearizable().await.unwrap().users().count(), 120);
     assert_eq!(replicas.at(1).noise_key().unwrap(), noise);

@@ -23,6 +23,11 @@ impl BackupSchedule {
     pub fn uses_cluster_secret(&self) -> bool {
         matches!(self.key, KeySource::ClusterSecret(_))
     }
+
+    /// Returns the schedule with the default directory as its only destination, which no other cluster shares.
+    pub fn confined_to(&self, data_dir: &Path) -> Self {
+        Self { directory: Some(data_dir.join("backups")), s3: None, ..self.clone() }
+    }
 }
 
 /// The source of the key that encrypts scheduled backups.

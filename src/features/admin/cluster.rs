@@ -9,6 +9,7 @@ use quorumscale_cluster::invite::{InvitationRequest, IssuedInvitation};
 use quorumscale_cluster::{LastBackup, Rotation, Unavailable};
 use quorumscale_limits::workers::Workers;
 use quorumscale_recorder::RecordingId;
+use quorumscale_state::restoration::{self, CopyStatus, RestorationEdit};
 use quorumscale_state::{Command, InvitationStep, ReplicaId, State as View};
 use quorumscale_util::boxed;
 use std::io;
@@ -81,6 +82,14 @@ pub async fn rotate_secret(options: &Options, ctx: WriteContext) -> Result<Rotat
     let rotated = options.cluster.rotate_secret().await;
     let secret = rotated.as_ref().map(|rotation| rotation.secret.to_string()).unwrap_or_default();
     Ok(recorder.details(format!("to {secret}")).end(rotated).await?)
+}
+
+/// Confirms a restored or recovered cluster as production. Does nothing in a cluster that already is.
+pub async fn confirm(options: &Options, ctx: WriteContext) -> Result<(), OperationError> {
+    if restoration::status(&*options.cluster.linearizable().await?) == CopyStatus::Confirmed {
+        return Ok(());
+    }
+    write(options, ctx, "confirming the cluster", Command::Restoration(RestorationEdit::Confirm)).await.map(drop)
 }
 
 pub async fn invite(

@@ -251,7 +251,8 @@ impl Holder {
     }
 
     fn configured(&self) -> Option<IpAddr> {
-        super::leased_address(&self.config.borrow()).filter(|_| !self.cluster.is_removed())
+        let may_hold = !self.cluster.is_removed() && self.cluster.is_production();
+        super::leased_address(&self.config.borrow()).filter(|_| may_hold)
     }
 
     fn locate(&self, address: IpAddr) -> Result<Placement, Obstacle> {

@@ -6,6 +6,7 @@ use super::verdict::{self, Deployment, Member};
 use super::{IDLE_INTERVAL, RENEW_INTERVAL};
 use quorumscale_cluster::{ClientAccess, Cluster};
 use quorumscale_config::{Config, LiveConfig, key};
+use quorumscale_state::restoration::CopyStatus;
 use quorumscale_state::{
     ClientAccessEdit, Command, LeasePhase, ReplicaAccess, ReplicaId, Standing, State, VirtualIpReadiness,
 };
@@ -65,6 +66,10 @@ fn summarize(cluster: &Cluster, config: &Config, liveness: &Liveness, resolution
     };
     let virtual_ip = super::leased_address(config).or_else(|| members.iter().find_map(reported));
     let mut access = ClientAccess { server_url: config.server_url.as_str().to_owned(), ..ClientAccess::default() };
+    if virtual_ip.is_some() && cluster.copy_status() != CopyStatus::Confirmed {
+        // The address is held back, which the status reports as such.
+        return access;
+    }
     if let Some(address) = virtual_ip {
         access.virtual_ip = Some(address.to_string());
         let lease = view

@@ -37,7 +37,7 @@ pub async fn run(
         names.extend(cluster.view().challenged_names().map(|name| (name, now)));
         names.retain(|_, seen| now - *seen < MEMORY);
         let is_due = next_check <= now || checked.as_ref() != Some(&provider);
-        if !cluster.is_leader() {
+        if !cluster.is_leader() || !cluster.is_production() {
             cluster.report(Concern::DnsProvider, None);
         } else if is_due || cluster.reported(Concern::DnsProvider).is_none() {
             let mut problem = delete_expired(&cluster, &provider, &mut names, now).await;

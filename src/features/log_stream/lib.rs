@@ -26,7 +26,7 @@
 //! | The leader fails | The next leader resumes at the position, and may repeat one batch. |
 //! | The quorum is lost | Streaming pauses. |
 //! | The destination is replaced | Pending entries go to the new destination. |
-//! | A backup is restored | Streaming resumes at the position in the backup. Later entries may reuse the IDs of entries that were created after the backup. |
+//! | A backup is restored | Streaming resumes at the position in the backup, once the cluster is confirmed as production. Later entries may reuse the IDs of entries that were created after the backup. |
 //!
 //! Entries are sent when the oldest has waited for the upload period, or as soon as 500 are pending. A request has at
 //! most 500 entries and about 512 KiB before compression, and times out after 20 seconds (up to 36 seconds for a large

@@ -62,6 +62,7 @@ impl Sender {
     }
 
     pub async fn run(mut self) {
+        self.cluster.until_production().await;
         loop {
             match self.step().await {
                 Ok(true) => {}

@@ -205,7 +205,8 @@ impl Provider {
     pub fn with_clients(issuer: &str, client: impl Fn(RequestLimits) -> HttpClient) -> Self {
         Self {
             issuer: issuer.into(),
-            http: Arc::new(client(LIMITS)),
+            http: Arc::new(client(LIMITS).exempt_from_gate()),
+            // A copy of the cluster would spend the tokens that production needs.
             refresh_http: client(REFRESH_LIMITS),
             metadata: ArcSwapOption::empty(),
             keys: KeyCache::new(issuer, KEY_OUTAGE),

@@ -96,6 +96,7 @@ impl Oidc {
     /// Refreshes a provider's users whenever this replica is the leader.
     pub(super) async fn refresh_users(&self, idp: &DiscoveredProvider) {
         let Some(interval) = idp.rules.refresh_interval else { return };
+        self.environment.cluster.until_production().await;
         let mut leadership = self.environment.cluster.leadership();
         while leadership.wait_for(|leads| *leads).await.is_ok() {
             let Ok(mut refresher) = Refresher::start(self, idp, interval).await else {

@@ -64,6 +64,7 @@ use std::collections::BTreeSet;
 pub fn run(cluster: Cluster, outbound: Outbound, server_url: Live<String>) -> BoxFuture<'static, ()> {
     let sender = Sender { cluster, outbound, server_url };
     Box::pin(async move {
+        sender.cluster.until_production().await;
         // The cluster's operators get the alerts about its health.
         let outage = sender.cluster.tailnet().is_default().then(|| outage::report(&sender));
         tokio::join!(dispatch(&sender), futures::future::OptionFuture::from(outage));

@@ -11,6 +11,7 @@ use futures::future::join_all;
 use quorumscale_cluster::calls::Call;
 use quorumscale_cluster::{Cluster, Concern};
 use quorumscale_config::{Config, LiveConfig, ServerUrl};
+use quorumscale_state::restoration::CopyStatus;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
@@ -72,7 +73,9 @@ impl JoinCheck {
             }
             // Clients never see the certificate of a replica that is behind a proxy that terminates TLS.
             let own = round.as_ref().and_then(Round::own_problem).filter(|_| self.file.trusted_proxies.is_empty());
-            let verdict = round.as_ref().and_then(Round::verdict);
+            // The URL is not expected to lead to a copy before that is confirmed as production.
+            let owns_url = self.cluster.copy_status() == CopyStatus::Confirmed;
+            let verdict = round.as_ref().and_then(Round::verdict).filter(|_| owns_url);
             if std::mem::replace(&mut last, verdict.as_ref().map(|(concern, _)| *concern)) != last {
                 since = Instant::now();
             }

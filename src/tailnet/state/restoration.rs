@@ -49,6 +49,20 @@ pub enum CopyStatus {
 }
 
 impl CopyStatus {
+    /// Returns a description of the work that is held back, and the next step.
+    pub fn warning(self) -> Option<String> {
+        const HELD_BACK: &str = "It serves the clients that reach it, but holds back DNS changes, the virtual IP, \
+            certificate orders, webhooks, email, the log stream, token refreshes, and backups outside of data_dir";
+        match self {
+            Self::Confirmed => None,
+            Self::Unconfirmed => Some(format!(
+                "this cluster was restored or recovered, and is not confirmed as production. {HELD_BACK}. If it \
+                 replaces the old cluster, run \"quorumscale cluster confirm\""
+            )),
+            Self::Rehearsal => Some(format!("this cluster is a rehearsal. {HELD_BACK}. Delete it when you are done")),
+        }
+    }
+
     /// Returns the row that gives a new cluster this status. A confirmed cluster has none, like those of earlier
     /// releases.
     pub fn row(self) -> Option<Row> {

@@ -25,6 +25,7 @@ use quorumscale_admin::error::OperationError;
 use quorumscale_admin::{cluster, formats};
 use quorumscale_cluster::WriteContext;
 use quorumscale_cluster::{ClusterStatus, Concern, Rotation, Verification, archive};
+use quorumscale_state::restoration::CopyStatus;
 use quorumscale_state::{Replica, ReplicaId, Time};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -87,6 +88,12 @@ pub fn operations() -> Vec<Operation> {
         .description("If `id` is omitted, the most up-to-date voter becomes the leader."),
         operation!(V1::skipLogEntry, post, "/cluster/skip", "Skips a log entry that crashes the replicas", skip_entry)
             .audits(&["cluster.skip"]),
+        operation!(V1::confirmCluster, post, "/cluster/confirm", "Confirms a restored cluster as production", confirm)
+            .audits(&["cluster.confirm"])
+            .description(
+                "Starts the work that a restored or recovered cluster holds back, such as DNS changes, webhooks and \
+                 backups to shared storage. A rehearsal cannot be confirmed.",
+            ),
         operation!(V1::rotateSecret, post, "/cluster/secret", "Switches to the new cluster secret", rotate)
             .audits(&["secret.rotate"])
             .description("All replicas must already be configured to accept the new secret."),
@@ -148,6 +155,9 @@ async fn back_up_now(
     Ok(Json(RequestedBackup { backup: cluster::back_up_now(&options, ctx).await? }))
 }
 
+const HELD_BACK_FOR_HOSTED: &str = "webhooks, email, the log stream, token refreshes and certificates are held back \
+    until a cluster operator confirms this restored cluster as production";
+
 const RENEWAL_OVERDUE: std::time::Duration = std::time::Duration::from_secs(14 * 24 * 60 * 60);
 
 /// The status of the cluster, with details about the responding replica.
@@ -160,6 +170,13 @@ pub struct ClusterAnswer {
     pub archive: Option<archive::ArchiveStatus>,
     /// The number of clients that have to log in again after a restore.
     pub stranded: usize,
+    /// Whether the cluster is a copy that holds back its actions on other systems, because it is not confirmed as
+    /// production.
+    #[serde(default)]
+    pub unconfirmed: bool,
+    /// Whether the cluster is a rehearsal, which cannot be confirmed.
+    #[serde(default)]
+    pub rehearsal: bool,
     /// The reason and the remedy, if new clients cannot connect to the server URL.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub joins_fail: Option<String>,
@@ -217,6 +234,10 @@ async fn status(
         Some(status) => (status, None),
         None => tokio::join!(options.cluster.status(), archive::status(&options.cluster)),
     };
+    let copy = options.cluster.copy_status();
+    if copy != CopyStatus::Confirmed && !options.cluster.tailnet().is_default() {
+        status.warnings.push(HELD_BACK_FOR_HOSTED.into());
+    }
     status.warnings.extend(quorumscale_admin::funnel::domains::problem(&view));
     let from_file = local.and_then(|Extension(local)| (local.certificate_end)());
     let end = from_file.or_else(from_ca);
@@ -227,6 +248,8 @@ async fn status(
         status,
         archive,
         stranded: quorumscale_state::restoration::stranded(&view).count(),
+        unconfirmed: copy != CopyStatus::Confirmed,
+        rehearsal: copy == CopyStatus::Rehearsal,
         joins_fail: options.cluster.reported(Concern::JoinsFail),
         joins_degraded: options.cluster.reported(Concern::JoinsDegraded),
         server_url: options.server_url.get(),
@@ -317,6 +340,11 @@ async fn skip_entry(
     cluster::skip_entry(&options, ctx, id("invalid log entry", &body.index)?, body.same_kind)
         .await
         .map(|()| Json(crate::types::Empty {}))
+}
+
+async fn confirm(State(options): State<Arc<Options>>, ctx: WriteContext) -> Result<Json<types::Empty>, OperationError> {
+    cluster::confirm(&options, ctx).await?;
+    Ok(Json(types::Empty {}))
 }
 
 async fn rotate(State(options): State<Arc<Options>>, ctx: WriteContext) -> Result<Json<Rotation>, OperationError> {

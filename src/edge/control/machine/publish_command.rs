@@ -1,6 +1,7 @@
 //! Runs `dns.challenge_command`, which publishes responses to ACME challenges on other name servers.
 
 use quorumscale_util::boxed;
+use quorumscale_util::outbound::gate::{self, HeldBack};
 use rustix::process::{Pid, Signal, kill_process_group};
 use std::io;
 use std::os::unix::process::CommandExt;
@@ -22,10 +23,13 @@ pub(super) enum PublishError {
     Failed(ExitStatus),
     #[error("dns.challenge_command timed out after {limit} s", limit = TIMEOUT.as_secs())]
     Timeout,
+    #[error("dns.challenge_command is {0}")]
+    HeldBack(#[from] HeldBack),
 }
 
 /// Runs the program with the name and all values of the TXT records as arguments. Its standard error goes to the log.
 pub(super) async fn publish(program: &Path, name: &str, values: Vec<String>) -> Result<(), PublishError> {
+    gate::check()?;
     let mut command = Command::new(program);
     command.arg(name).args(values).stdin(Stdio::null()).stdout(Stdio::null());
     let run = boxed::spawn_blocking(move || run(command, TIMEOUT)).await;

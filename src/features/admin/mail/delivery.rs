@@ -16,6 +16,7 @@ const REPORT_AFTER: u32 = 3;
 /// Runs until the future is dropped.
 pub async fn run(options: Options) {
     let cluster = &options.cluster;
+    cluster.until_production().await;
     let (mut applied, mut leadership) = (cluster.applied(), cluster.leadership());
     let (mut version, mut reported) = (cluster.view().settings_version(), cluster.reported(Concern::Mail));
     let mut last_failure = None;

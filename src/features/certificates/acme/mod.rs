@@ -158,7 +158,7 @@ impl Acme {
                 () = tokio::time::sleep(POLL_INTERVAL) => {}
                 () = stop.cancelled() => return,
             }
-            if !self.cluster.is_leader() {
+            if !self.cluster.is_leader() || !self.cluster.is_production() {
                 info = RenewalInfo::default();
                 continue;
             }

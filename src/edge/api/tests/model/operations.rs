@@ -43,7 +43,7 @@ const V1: &Rules = &[
         restoreTrash purgeTrash emptyTrash createShare acceptShare endShare \
         createTailnet updateTailnet deleteTailnet exportTailnet importTailnet \
         createInvitation revokeInvitation addMember promoteMember removeMember transferLeader skipLogEntry rotateSecret \
-        listRecordings getRecording backUpNow sendTestEmail \
+        confirmCluster listRecordings getRecording backUpNow sendTestEmail \
         getBackup createBackup endConsoleSession createConsoleLink enableFunnel disableFunnel rejectNode createApiKey \
         expireApiKey deleteApiKey deleteApiKeyById rotateIdTokenKey allowLockInit revokeLockInit setNodeAttribute \
         deleteNodeAttribute enableNodeExpiry deletePreAuthKey authApprove authReject registerNode debugCreateNode \

@@ -16,6 +16,7 @@ import { followStatus, redraw } from "./follow.js";
 import { invitationTable, invite, memberTable } from "./members.js";
 import { recoverySteps } from "./recovery.js";
 import { clientAccess, hasQuorum, settingLink, singlePointOfFailure, verdict, warningList } from "./status.js";
+import { unconfirmedNotice } from "./unconfirmed.js";
 import { unknownStatus } from "./unknown.js";
 
 /** @typedef {import("../../types").ClusterStatus} ClusterStatus */
@@ -71,6 +72,7 @@ export default async function cluster(app) {
     redraw(
       advice,
       !hasQuorum(status) && !status.outside && recoverySteps(status),
+      unconfirmedNotice(status, context),
       strandedNotice(status),
       warningList(status),
       singlePointOfFailure(status),
