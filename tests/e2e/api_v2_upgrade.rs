@@ -237,7 +237,7 @@ async fn restore_keeps_new_data() {
     std::fs::remove_dir_all(cluster.replica_dir(1).join("data")).expect("the data can be removed");
     // Sealed values must not depend on the old cluster's secret.
     std::fs::write(cluster.replica_dir(1).join("secret"), "7".repeat(64)).expect("another secret");
-    cluster.cli(1, &format!("cluster snapshot restore {backup} --force"));
+    cluster.cli(1, &format!("cluster snapshot restore {backup} --production --force"));
     cluster.start_replica(1);
     cluster.healthy().await;
 

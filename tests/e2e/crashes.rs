@@ -99,7 +99,7 @@ async fn last_survivor_recovers_past_a_write_that_crashes() {
     status_names(&cluster, "skip-entry ").await;
     (1..=3).for_each(|id| cluster.kill(id));
     let config = cluster.dir().join("node1/config.yaml");
-    let recover = ["-c", config.to_str().unwrap(), "cluster", "recover", "--force"];
+    let recover = ["-c", config.to_str().unwrap(), "cluster", "recover", "--production", "--force"];
     let output = cluster.run_without_config(&[("INJECTED_PANICS", "apply:poison")], &recover);
     assert!(output.status.success(), "{output:?}");
     cluster.start_replica(1);

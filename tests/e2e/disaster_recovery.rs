@@ -1,6 +1,7 @@
 //! `setup --restore` turns a fresh machine into a working cluster, from a file or from S3.
 
 mod archive;
+mod confirmation;
 mod succession;
 
 use super::setup::{JOIN_TIMEOUT, Machines};
@@ -52,7 +53,7 @@ async fn restore_keeps_virtual_ip_and_settings() {
     let (file, key) = (machines.file("backup", None), machines.file("key", Some(KEY)));
     machines.ok(1, &format!("cluster snapshot save {file} --key-file {key}"));
 
-    let restore = format!("setup --restore {file} --key-file {key}");
+    let restore = format!("setup --restore {file} --key-file {key} --production");
     let conflict = machines.fails(2, &format!("{restore} --address {}", machines.address(2)));
     assert!(conflict.contains(&format!("another host already uses {virtual_ip}")), "{conflict}");
     assert!(is_untouched(&machines, 2));
@@ -120,6 +121,8 @@ async fn restore_reads_older_backups() {
         assert!(output.contains("Warning: the old replicas were also reached at 127.0.0.8."), "{output}");
         assert!(machines.ok(machine, "nodes list").contains("desk"));
         machines.ok(machine, "users create bob");
+        machines.ok(machine, "cluster confirm --force");
+        assert_eq!(machines.status(machine)["unconfirmed"], false);
         if release == "0.2.0" {
             assert!(
                 machines.ok(machine, "settings get devices.approval").contains("true"),
@@ -211,7 +214,7 @@ async fn backups_resume_without_old_key_file() {
 
     machines.environment.clear();
     let file = last["path"].as_str().expect("a path");
-    let _restored = machines.set_up(2, &format!("setup --restore {file} --key-file {key}"), READY).await;
+    let _restored = machines.set_up(2, &format!("setup --restore {file} --key-file {key} --production"), READY).await;
     let next = next_backup(&machines, 2, &last).await;
     machines.ok(2, &format!("cluster snapshot inspect {} --key-file {key}", next["path"].as_str().expect("a path")));
 }
@@ -312,7 +315,7 @@ async fn minio_backups_survive_an_outage_a_killed_leader_and_the_loss_of_all_rep
     lose_everything(&machines, servers);
     machines.environment = credentials();
     let key = machines.file("key", Some(KEY));
-    let line = format!("setup --restore {url} --s3-endpoint {} --key-file {key}", minio.endpoint());
+    let line = format!("setup --restore {url} --s3-endpoint {} --key-file {key} --production", minio.endpoint());
     let _restored = machines.set_up(1, &line, READY).await;
     assert!(machines.ok(1, "users list").contains("carol"));
     reconnects(&machines, 1, &client).await;

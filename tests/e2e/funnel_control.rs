@@ -156,7 +156,7 @@ async fn funnel_survives_quorum_loss_and_restore() {
 
     net.lan.stop(1).await;
     std::fs::remove_dir_all(net.lan.replica(1).dir.join("data")).expect("the data is removed");
-    net.lan.cli(1, &format!("cluster snapshot restore {backup} --force"));
+    net.lan.cli(1, &format!("cluster snapshot restore {backup} --production --force"));
     net.lan.replica(1).start();
     resolves_to(&net, &[1]).await;
     eventually("the old ingresses are gone", TIMEOUT, || peers(command_of(&web)) == ["funnel-ingress-1"]).await;

@@ -239,7 +239,7 @@ async fn restore_starts_refresh_grace_period() {
 
     // The provider responds the same way to a token that was rotated after the backup.
     provider.change("carol", "disabled").await;
-    cluster.cli(1, &format!("cluster snapshot restore {backup} --force"));
+    cluster.cli(1, &format!("cluster snapshot restore {backup} --production --force"));
     cluster.start_replica(1);
     cluster.healthy().await;
     eventually("carol is asked to log in", TIMEOUT, || cluster.cli(1, "users roles").contains("must log in by")).await;

@@ -72,7 +72,7 @@ async fn restore_keeps_clients_logged_in() {
         "expected a confirmation prompt: {stderr}"
     );
     assert!(!cluster.replica_dir(1).join("data/store").exists(), "an unanswered prompt should cancel the command");
-    cluster.ok(1, &[&restore[..], &["--force"]].concat());
+    cluster.ok(1, &[&restore[..], &["--production", "--force"]].concat());
     cluster.start_replica(1);
     cluster.healthy().await;
     let now = cluster.json(1, &["cluster", "snapshot", "save", &again, "--passphrase-file", &passphrase]);
@@ -110,7 +110,7 @@ async fn recover_fences_off_old_replicas() {
     }
     assert_eq!(cluster.nodes(1).len(), 30, "replica 1 is missing nodes");
 
-    let recover = ["cluster", "recover", "--force"];
+    let recover = ["cluster", "recover", "--production", "--force"];
     let error = cluster.fails(1, &recover);
     assert!(error.contains("the cluster has a quorum"), "{error}");
     cluster.stop(1).await;
@@ -331,7 +331,7 @@ async fn restores_from_scheduled_backup() {
         std::fs::remove_dir_all(cluster.replica_dir(id).join("data")).expect("the data can be removed");
     }
     let file = second["path"].as_str().expect("a path");
-    cluster.ok(1, &["cluster", "snapshot", "restore", file, "--key-file", &key, "--force"]);
+    cluster.ok(1, &["cluster", "snapshot", "restore", file, "--production", "--key-file", &key, "--force"]);
     cluster.start_replica(1);
     cluster.healthy().await;
     let users = cluster.json(1, &["users", "list"]);

@@ -228,7 +228,7 @@ async fn history_survives_recovery_from_a_survivor() {
     recorded(&cluster, 1, "quorum-lost?").await;
     cluster.cli(1, "console");
     cluster.stop(1).await;
-    cluster.cli(1, "cluster recover --force");
+    cluster.cli(1, "cluster recover --production --force");
     cluster.start_replica(1);
     let names = recorded(&cluster, 1, "quorum-restored").await;
     for event in ["quorum-lost", "replica-down 2", "member-removed 2", "member-removed 3"] {

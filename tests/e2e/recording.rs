@@ -192,7 +192,7 @@ async fn recording_survives_outages_and_restore() {
 
     net.cluster.kill(last);
     std::fs::remove_dir_all(net.cluster.replica_dir(1).join("data")).expect("the data can be removed");
-    net.cluster.cli(1, &format!("cluster snapshot restore {backup} --force"));
+    net.cluster.cli(1, &format!("cluster snapshot restore {backup} --production --force"));
     net.cluster.start_replica(1);
     net.cluster.healthy().await;
     net.audits(1, "recording.reject", "recorder 100.64.0.3").await;

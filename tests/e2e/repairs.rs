@@ -72,7 +72,7 @@ async fn single_server_recovers_from_a_clock_jump() {
 
     cluster.stop(1).await;
     std::fs::remove_dir_all(cluster.replica_dir(1).join("data")).unwrap();
-    cluster.cli(1, &format!("cluster snapshot restore {backup} --key-file {key} --force"));
+    cluster.cli(1, &format!("cluster snapshot restore {backup} --production --key-file {key} --force"));
     cluster.start_replica(1);
     cluster.healthy().await;
     let is_expired = |name| cluster.json(1, &["nodes", "get", "-i", name, "--details"])["expired"] == true;

@@ -464,7 +464,7 @@ async fn restore_keeps_services_and_approvals() {
 
     cluster.kill(1);
     std::fs::remove_dir_all(cluster.replica_dir(1).join("data")).expect("the data can be removed");
-    cluster.cli(1, &format!("cluster snapshot restore {backup} --passphrase-file {passphrase} --force"));
+    cluster.cli(1, &format!("cluster snapshot restore {backup} --production --passphrase-file {passphrase} --force"));
     cluster.start_replica(1);
     cluster.healthy().await;
     assert_eq!(addresses(&cluster), before);

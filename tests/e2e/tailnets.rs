@@ -216,8 +216,10 @@ async fn tailnets_survive_restores() {
     cluster.refuses(1, &format!("tailnets import {backup} {key}"), "backup of a whole cluster");
     cluster.stop(1).await;
     std::fs::remove_dir_all(cluster.replica_dir(1).join("data")).unwrap();
-    let output =
-        cluster.run(1, &format!("cluster snapshot restore {backup} --force {key}").split(' ').collect::<Vec<_>>());
+    let output = cluster.run(
+        1,
+        &format!("cluster snapshot restore {backup} --production --force {key}").split(' ').collect::<Vec<_>>(),
+    );
     let summary = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success() && summary.contains("contains 4 users and 3 nodes"), "{summary}");
     cluster.start_replica(1);

@@ -299,7 +299,7 @@ class Pods(unittest.TestCase):
         log = release.pod(0).container.log
         wait_for("the pods wait for a backup", lambda: "backup restore" in log.read_text())
         self.assertFalse(any(release.pod(ordinal).is_ready for ordinal in range(3)))
-        release.cli("cluster", "snapshot", "restore", "s3://backups/vpn", "--key-file", BACKUP_KEY, "--force")
+        release.cli("backup", "restore", "s3://backups/vpn", "--key-file", BACKUP_KEY, "--production", "--force")
         release.wait_until_healthy()
         release.check_clients()
 

@@ -116,7 +116,9 @@ impl Oidc {
             }
             cluster.report(
                 Concern::OidcRefresh,
-                (cluster.is_leader() && !warnings.is_empty()).then(|| warnings.join(". Also, ")),
+                // Refreshes that a copy holds back have not failed.
+                (cluster.is_leader() && cluster.is_production() && !warnings.is_empty())
+                    .then(|| warnings.join(". Also, ")),
             );
             cluster.metronome().tick(REPORT_INTERVAL).await;
         }

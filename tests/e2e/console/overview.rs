@@ -62,7 +62,7 @@ async fn checklist_leads_to_a_restorable_backup() {
 
     cluster.kill(1);
     std::fs::remove_dir_all(cluster.replica_dir(1).join("data")).expect("the data can be removed");
-    cluster.ok(1, &["cluster", "snapshot", "restore", &backup, "--key-file", &key, "--force"]);
+    cluster.ok(1, &["cluster", "snapshot", "restore", &backup, "--production", "--key-file", &key, "--force"]);
     cluster.start_replica(1);
     cluster.healthy().await;
     assert!(cluster.cli(1, "users list").contains("bob"));

@@ -20,7 +20,7 @@ async fn stranded_client_is_asked_to_log_in() {
     let addresses = database.tailscale(&["ip"]).stdout;
     lose_everything(&machines, vec![old]);
 
-    let _new = machines.set_up(1, &restore, READY).await;
+    let _new = machines.set_up(1, &format!("{restore} --production"), READY).await;
     guest.join(&machines.url(1), "guest", &key, &[]);
     assert_ne!(guest.tailscale(&["ip"]).stdout, addresses);
     eventually("the client is listed", TIMEOUT, || machines.ok(1, "nodes stranded").contains("database")).await;
@@ -36,7 +36,7 @@ async fn stranded_client_is_asked_to_log_in() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs root for network namespaces"]
-async fn old_cluster_steps_aside_only_for_a_successor_that_has_served() {
+async fn old_cluster_steps_aside_only_for_a_confirmed_successor() {
     let machines = Machines::on_a_subnet().await;
     let virtual_ip = machines.address(200);
     let old = machines.set_up(1, &format!("setup --virtual-ip {virtual_ip}"), READY).await;
@@ -48,6 +48,10 @@ async fn old_cluster_steps_aside_only_for_a_successor_that_has_served() {
 
     // The address changes hands twice, so that the old cluster holds it when the two meet.
     old.signal("STOP");
+    eventually("the address expires", TIMEOUT, || !machines.has_address(1, virtual_ip)).await;
+    tokio::time::sleep(Duration::from_secs(5)).await;
+    assert!(!machines.has_address(2, virtual_ip), "an unconfirmed copy should not take a free address");
+    machines.ok(2, "cluster confirm --force");
     eventually("the new cluster serves", TIMEOUT, || machines.has_address(2, virtual_ip)).await;
     machines.ok(2, "users create bob");
     new.signal("STOP");

@@ -84,7 +84,7 @@ async fn passwords_and_invitations_survive_a_restore() {
     cluster.cli(1, &format!("cluster snapshot save {backup}"));
     cluster.kill(1);
     std::fs::remove_dir_all(cluster.replica_dir(1).join("data")).unwrap();
-    cluster.cli(1, &format!("cluster snapshot restore {backup} --force"));
+    cluster.cli(1, &format!("cluster snapshot restore {backup} --production --force"));
     cluster.start_replica(1);
     cluster.healthy().await;
     assert_eq!(sign_in(&cluster, 1, json!({"name": "bob", "password": PASSWORD})).await.status, 200);

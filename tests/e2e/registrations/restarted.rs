@@ -59,7 +59,7 @@ async fn restore_allows_only_pending_login_retries() {
     cluster.cli(1, &format!("cluster snapshot save {backup}"));
     cluster.kill(1);
     std::fs::remove_dir_all(cluster.replica_dir(1).join("data")).expect("the data can be removed");
-    cluster.cli(1, &format!("cluster snapshot restore {backup} --force"));
+    cluster.cli(1, &format!("cluster snapshot restore {backup} --production --force"));
     cluster.start_replica(1);
     cluster.healthy().await;
 

@@ -110,7 +110,7 @@ fn save_backup(cluster: &Cluster, name: &str) -> String {
 async fn restore(cluster: &mut Cluster, backup: &str) {
     cluster.kill(1);
     std::fs::remove_dir_all(cluster.replica_dir(1).join("data")).expect("the data can be removed");
-    cluster.cli(1, &format!("cluster snapshot restore {backup} --force"));
+    cluster.cli(1, &format!("cluster snapshot restore {backup} --production --force"));
     cluster.start_replica(1);
     cluster.healthy().await;
 }

@@ -31,7 +31,7 @@ function podSteps() {
       "Run this in a surviving pod. The other pods then join it. ",
       manualLink("guides/kubernetes#a-majority-of-the-volumes-is-lost"),
     ),
-    copyable("quorumscale cluster recover"),
+    copyable("quorumscale cluster recover --production"),
   ];
 }
 
@@ -40,7 +40,7 @@ function serviceSteps() {
     ["Save a backup on each survivor.", "sudo quorumscale backup save survivor.snapshot --stale"],
     ["Stop one survivor.", "sudo systemctl stop quorumscale"],
     // The command refuses to run as root, because the service could not open the files that it creates.
-    ["Turn it into a new cluster.", "sudo runuser -u quorumscale -- quorumscale cluster recover"],
+    ["Turn it into a new cluster.", "sudo runuser -u quorumscale -- quorumscale cluster recover --production"],
     ["Start it again, and invite new replicas.", "sudo systemctl start quorumscale"],
   ];
   return [
