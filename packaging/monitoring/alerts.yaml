@@ -52,6 +52,13 @@ groups:
           summary: "Writes are halted because the replicas have diverged and the correct copy is unknown."
           action: "See \"Replicas differ\" in docs/guides/operations.md."
 
+      - alert: QuorumscaleLogsDiverged
+        expr: max(quorumscale_status_problem{job="quorumscale", kind="diverged"}) == 1
+        labels: { severity: critical }
+        annotations:
+          summary: "Writes are stopped because some replicas lack acknowledged changes, which may include revocations."
+          action: "Don't replace a replica yet. See \"The replicas have diverged\" in docs/guides/outages.md."
+
       - alert: QuorumscaleDiskLow
         expr: quorumscale_disk_low{job="quorumscale"} == 1
         labels: { severity: critical }

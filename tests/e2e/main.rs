@@ -26,6 +26,7 @@ mod debug_pages;
 mod device_approval;
 mod diagnose;
 mod disaster_recovery;
+mod diverged;
 mod dns;
 mod dns_profiles;
 mod dns_providers;

@@ -12,6 +12,7 @@ use crate::health::disk_latency::SyncLatency;
 use crate::health::disk_space::DiskSpace;
 use crate::integrity::Integrity;
 use crate::peer_monitor::Reachability;
+use crate::raft::divergence::WRITES_STOPPED;
 use crate::raft::node::RaftNode;
 use crate::raft::rollback::RollbackGuard;
 use crate::{Problem, ProblemKind};
@@ -67,6 +68,11 @@ impl LocalHealth {
         self.rollback.is_rolled_back()
     }
 
+    /// Returns the history of this replica's log, for its status response.
+    pub fn history(&self) -> Vec<u8> {
+        self.rollback.divergence.report()
+    }
+
     pub fn is_disk_low(&self) -> bool {
         self.space.is_low()
     }
@@ -87,7 +93,12 @@ impl LocalHealth {
     /// Returns why a command must be rejected now, if it must. The commands needed to remove diverged replicas are
     /// always allowed.
     pub fn refusal(&self, command: &Envelope) -> Option<String> {
-        let halted = self.integrity.halted().filter(|_| !matches!(command.at_root(), Some(Command::ReplicaRemoved(_))));
+        let is_removal = match command.at_root() {
+            Some(Command::Note(note)) => note.action == "replica.remove",
+            other => matches!(other, Some(Command::ReplicaRemoved(_))),
+        };
+        let diverged = self.rollback.divergence.stops_writes().then(|| WRITES_STOPPED.to_owned());
+        let halted = diverged.or_else(|| self.integrity.halted()).filter(|_| !is_removal);
         halted.or_else(|| self.space.refusal(self.node.id(), || command.rules(&self.node.feed().view()).urgency))
     }
 

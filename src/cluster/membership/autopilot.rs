@@ -10,6 +10,7 @@
 //! cluster first needs a fourth voter.
 
 use crate::membership::{MembershipChange, MembershipChanges};
+use crate::raft::divergence::Divergence;
 use crate::raft::node::RaftNode;
 use crate::write::Writer;
 use openraft::ServerState;
@@ -39,11 +40,22 @@ pub struct DeadReplicaCleanup {
     node: Arc<RaftNode>,
     writer: Arc<Writer>,
     membership: Arc<MembershipChanges>,
+    divergence: Arc<Divergence>,
 }
 
 impl DeadReplicaCleanup {
-    pub fn new(node: &Arc<RaftNode>, writer: &Arc<Writer>, membership: &Arc<MembershipChanges>) -> Self {
-        Self { node: node.clone(), writer: writer.clone(), membership: membership.clone() }
+    pub fn new(
+        node: &Arc<RaftNode>,
+        writer: &Arc<Writer>,
+        membership: &Arc<MembershipChanges>,
+        divergence: &Arc<Divergence>,
+    ) -> Self {
+        Self {
+            node: node.clone(),
+            writer: writer.clone(),
+            membership: membership.clone(),
+            divergence: divergence.clone(),
+        }
     }
 
     /// Removes dead replicas one at a time while this replica is the leader.
@@ -62,7 +74,8 @@ impl DeadReplicaCleanup {
             if *settings.borrow() != autopilot {
                 return;
             }
-            let Some(servers) = self.servers(&mut last_seen) else {
+            // Removing a diverged replica discards its changes, which only an operator may decide.
+            let Some(servers) = self.servers(&mut last_seen).filter(|_| !self.divergence.stops_writes()) else {
                 last_seen.clear();
                 continue;
             };

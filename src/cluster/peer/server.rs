@@ -4,6 +4,7 @@ use super::history_sync::HistorySource;
 use super::identity::Caller;
 use crate::feed::Feed;
 use crate::invite::{InvitationService, Reception};
+use crate::raft::divergence::Divergence;
 use crate::raft::types::TypeConfig;
 use crate::replica::Replica;
 use crate::store::{OldLeader, check_entries};
@@ -51,9 +52,17 @@ fn caller<T>(request: &Request<T>) -> Result<Caller, Status> {
 /// Checks that this replica still has the data that the caller expects, before Raft handles a call.
 async fn check_own_data(replica: &Replica, caller: Caller) -> Result<(), Status> {
     replica.bootstrap.admit(caller.id, caller.knows_us).await?;
+    replica.rollback.divergence.admit(caller.id).await?;
     replica.node.links().acknowledged.record(replica.node.id(), caller.acknowledged);
     replica.rollback.check().await;
     Ok(())
+}
+
+/// Checks with current responses that the caller's log has not diverged, before a call that discards this replica's data.
+async fn check_same_history(replica: &Replica, caller: Caller) -> Result<(), Status> {
+    let responses = replica.prober.probe_all().await;
+    replica.rollback.divergence.update(&responses).await;
+    replica.rollback.divergence.admit(caller.id).await
 }
 
 /// Returns the span for work that a peer forwarded for an HTTP request. Unless debug logging is enabled, the span is
@@ -66,21 +75,26 @@ fn stopping() -> Status {
     Status::unavailable("this replica is stopping")
 }
 
-type Appends = (Streaming<wire::AppendRequest>, Arc<Feed>, Arc<AtomicBool>);
+type Appends = (Streaming<wire::AppendRequest>, Arc<Feed>, Arc<Divergence>, Arc<AtomicBool>);
 
 /// Reads a leader's next request. One whose entries are too old is the last, and reaches Raft without them.
-async fn next_append((mut messages, feed, is_refused): Appends) -> Option<(AppendEntriesRequest<TypeConfig>, Appends)> {
+async fn next_append(
+    (mut messages, feed, divergence, is_refused): Appends,
+) -> Option<(AppendEntriesRequest<TypeConfig>, Appends)> {
     if is_refused.load(Ordering::Relaxed) {
         return None;
     }
     let request = messages.next().await?.and_then(|message| Ok(AppendEntriesRequest::try_from(message)?));
     let mut request =
         request.inspect_err(|status| tracing::debug!("a leader's stream ended: {}", status.message())).ok()?;
+    if !divergence.accepts(&request) {
+        return None;
+    }
     if check_entries(&feed.view(), &request.entries).is_err() {
         request.entries.clear();
         is_refused.store(true, Ordering::Relaxed);
     }
-    Some((request, (messages, feed, is_refused)))
+    Some((request, (messages, feed, divergence, is_refused)))
 }
 
 #[tonic::async_trait]
@@ -93,7 +107,8 @@ impl wire::Peer for PeerService {
         let replica = self.replica()?;
         check_own_data(&replica, caller).await?;
         let (feed, is_refused) = (replica.node.feed().clone(), Arc::new(AtomicBool::new(false)));
-        let requests = futures::stream::unfold((request.into_inner(), feed, is_refused.clone()), next_append);
+        let appends = (request.into_inner(), feed, replica.rollback.divergence.clone(), is_refused.clone());
+        let requests = futures::stream::unfold(appends, next_append);
         let has_conflict = is_refused.clone();
         let responses = replica.node.raft().stream_append(requests).map(move |response| {
             let appended: AppendResult = response.map_err(|_| stopping())?;
@@ -142,6 +157,7 @@ impl wire::Peer for PeerService {
     ) -> Result<Response<wire::SnapshotResponse>, Status> {
         let (caller, replica) = (caller(&request)?, self.replica()?);
         check_own_data(&replica, caller).await?;
+        check_same_history(&replica, caller).await?;
         let vote = replica.snapshots.install(request.into_inner()).await?;
         Ok(Response::new(wire::SnapshotResponse { vote: Some((&vote).into()) }))
     }
@@ -202,14 +218,21 @@ impl wire::Peer for PeerService {
         &self,
         request: Request<wire::StateHashRequest>,
     ) -> Result<Response<wire::StateHashResponse>, Status> {
-        Ok(Response::new(self.replica()?.comparison.state_hash(request.into_inner().index).await))
+        let (caller, replica) = (caller(&request)?, self.replica()?);
+        replica.rollback.divergence.admit(caller.id).await?;
+        Ok(Response::new(replica.comparison.state_hash(request.into_inner().index).await))
     }
 
     async fn judge(
         &self,
         request: Request<wire::ComparisonResult>,
     ) -> Result<Response<wire::ComparisonResultResponse>, Status> {
-        self.replica()?.integrity.apply_comparison(request.into_inner()).await;
+        let (caller, replica) = (caller(&request)?, self.replica()?);
+        let comparison = request.into_inner();
+        if comparison.wrong.iter().any(|wrong| wrong.replica == replica.node.id().0) {
+            check_same_history(&replica, caller).await?;
+        }
+        replica.integrity.apply_comparison(comparison).await;
         Ok(Response::new(wire::ComparisonResultResponse {}))
     }
 

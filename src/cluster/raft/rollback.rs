@@ -1,9 +1,11 @@
 //! Keeps a replica out of elections after its disk was reverted to an older copy, such as a VM snapshot.
 //!
 //! Such a replica has forgotten entries that counted toward a quorum, so its vote could elect a leader that lacks them.
-//! The leader sends the entries again, and the replica votes once it has caught up.
+//! The leader sends the entries again, and the replica votes once it has caught up. If no running replica remembers
+//! what it had acknowledged, [`Divergence`] limits the damage.
 
 use crate::peer_monitor::{ProbeResults, TIMEOUT};
+use crate::raft::divergence::Divergence;
 use crate::raft::node::RaftNode;
 use crate::raft::types::LogId;
 use crate::{Problem, ProblemKind, wire};
@@ -17,6 +19,7 @@ const MARKER: &str = "rolled-back";
 
 pub struct RollbackGuard {
     node: Arc<RaftNode>,
+    pub divergence: Arc<Divergence>,
     findings: Mutex<Findings>,
 }
 
@@ -31,8 +34,8 @@ struct Findings {
 }
 
 impl RollbackGuard {
-    pub fn new(node: &Arc<RaftNode>) -> Self {
-        let guard = Self { node: node.clone(), findings: Mutex::default() };
+    pub fn new(node: &Arc<RaftNode>, divergence: Divergence) -> Self {
+        let guard = Self { node: node.clone(), divergence: Arc::new(divergence), findings: Mutex::default() };
         if guard.marker().exists() {
             guard.abstain();
         }
@@ -45,6 +48,9 @@ impl RollbackGuard {
 
     /// Returns true if this replica may vote for a candidate, which may be itself.
     pub fn may_vote_for(&self, candidate: ReplicaId, last_log: Option<LogId>) -> bool {
+        if !self.divergence.may_vote_for(last_log) {
+            return false;
+        }
         let findings = self.findings();
         let are_intact = !findings.is_rolled_back && last_log >= self.node.links().acknowledged.by(candidate);
         are_intact || findings.last_resort.is_some_and(|newest| last_log >= Some(newest))
@@ -75,6 +81,7 @@ impl RollbackGuard {
 
     /// Evaluates the members' latest responses.
     pub async fn update(&self, responses: &ProbeResults) {
+        self.divergence.update(responses).await;
         let is_complete = self.check().await;
         let last_resort = self.last_resort(responses);
         let mut findings = self.findings();

@@ -1,6 +1,7 @@
 //! Determines the effect of a recovery, the data it would lose, and whether it must be rejected.
 
 use crate::peer_monitor::ProbeResult;
+use crate::raft::divergence::has_diverged_from;
 use crate::store::StoreContents;
 use crate::wire;
 use quorumscale_state::ReplicaId;
@@ -63,6 +64,12 @@ impl RecoveryPlan {
                     Survivor { id: *id, address: node.addr.clone(), voter: voters.contains(id), ..empty_survivor() };
                 match responses.get(&ReplicaId(*id)) {
                     _ if *id == own.0 => member.with(contents),
+                    Some(Ok(response)) if has_diverged_from(response, own) => Survivor {
+                        problem: Some(format!(
+                            "replica {id} is running, but its log has diverged: a recovery discards its side's changes"
+                        )),
+                        ..member
+                    },
                     Some(response) => member.with_response(response),
                     None => member,
                 }

@@ -37,6 +37,7 @@ use crate::membership::autopilot::{Autopilot, DeadReplicaCleanup};
 use crate::peer::history_sync::HistorySource;
 use crate::peer::relay_link::RelayInbox;
 use crate::peer_monitor::{PeerMonitor, Prober, Quorum, QuorumWatch, Reachability};
+use crate::raft::divergence::Divergence;
 use crate::raft::election::Elections;
 use crate::raft::election_history::ElectionHistory;
 use crate::raft::leader_transfer::Handover;
@@ -135,7 +136,7 @@ impl Replica {
 
         let integrity = Arc::new(Integrity::load(node.id(), record_checker, &fatal)?);
         let reach = Arc::new(Reachability::new(&node, &quorum));
-        let rollback = Arc::new(RollbackGuard::new(&node));
+        let rollback = Arc::new(RollbackGuard::new(&node, Divergence::load(&node, record_checker, &notes)?));
         let health = Arc::new(LocalHealth::new(&node, &clocks, &reach, &rollback, &integrity, &fatal, store.syncs()));
         let release_gate = Arc::new(ReleaseGate::new(&node));
         let writer = Arc::new(Writer::new(&node, &quorum, &clocks, &health, &release_gate));
@@ -213,7 +214,8 @@ impl Replica {
         self.spawn(self.reader.clone().stay_fresh());
         self.spawn(self.bootstrap.clone().provide_keys());
         self.spawn(self.keys.clone().follow_secret());
-        self.spawn(DeadReplicaCleanup::new(node, writer, membership).run(self.autopilot.subscribe()));
+        let cleanup = DeadReplicaCleanup::new(node, writer, membership, &self.rollback.divergence);
+        self.spawn(cleanup.run(self.autopilot.subscribe()));
         self.spawn(Admitter::new(node, writer, prober, membership, &self.notes).run());
         self.spawn(PeerMonitor::new(node, quorum, reach, &self.rollback, prober, handover).run());
         self.spawn(self.comparison.clone().compare_continuously());

@@ -24,6 +24,8 @@ pub enum Concern {
     Differs,
     DiskLow,
     DiskSlow,
+    /// Replicas have committed different log entries.
+    Diverged,
     DnsProvider,
     /// The leader cannot update the records of `server_url`.
     DnsRecords,
@@ -100,7 +102,7 @@ impl Concern {
 
     pub(crate) fn placement(self) -> Placement {
         match self {
-            Self::ClientPort | Self::SnapshotTransfer | Self::Stalled => Placement::ReplicaProblem,
+            Self::ClientPort | Self::Diverged | Self::SnapshotTransfer | Self::Stalled => Placement::ReplicaProblem,
             Self::Delegation
             | Self::FormatHeld
             | Self::JoinsDegraded

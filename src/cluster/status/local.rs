@@ -109,6 +109,7 @@ impl LocalStatus {
             activity: Some(self.counters.report()),
             acknowledged: self.node.links().acknowledged.report(metrics.membership_config.nodes().map(|(id, _)| *id)),
             rolled_back: self.health.is_rolled_back(),
+            history: self.health.history(),
             probes: self.probe_reports.get(self.node.id()).map(|(_, report)| report.into()).unwrap_or_default(),
         }
     }

@@ -3,6 +3,7 @@
 use crate::health::clock_skew::PeerClocks;
 use crate::integrity::Integrity;
 use crate::peer_monitor::{ProbeResult, ProbeResults, Prober, Quorum, Reachability};
+use crate::raft::divergence::{WRITES_STOPPED, has_diverged_from};
 use crate::raft::node::RaftNode;
 use crate::status::concern::{self, Concern, Placement};
 use crate::status::local::LocalStatus;
@@ -85,7 +86,13 @@ impl StatusReporter {
         let has_quorum = self.quorum.is_available();
         let leader = metrics.current_leader.filter(|_| has_quorum);
         let members = RaftNode::members_of(&metrics);
-        let committed = responses.values().flatten().filter_map(|response| response.committed).max();
+        let is_on_other_side = |response: &wire::StatusResponse| has_diverged_from(response, self.node.id());
+        let committed = responses
+            .values()
+            .flatten()
+            .filter(|it| !is_on_other_side(it))
+            .filter_map(|response| response.committed)
+            .max();
         let mut list = Vec::new();
         let (mut voters, mut healthy_voters) = (0, 0);
         for (id, (address, voter)) in &members {
@@ -98,7 +105,8 @@ impl StatusReporter {
             // Such a replica still votes and stores the log, and it reports the cause itself.
             let mut reported = responses.get(id).into_iter().flatten().flat_map(|response| &response.problems);
             let waits_at_entry = reported.any(|problem| problem.kind == Concern::Stalled.name());
-            if responses.get(id).is_some_and(is_receiving_snapshot) {
+            let has_diverged = responses.get(id).into_iter().flatten().any(is_on_other_side);
+            if has_diverged || responses.get(id).is_some_and(is_receiving_snapshot) {
                 member.healthy = false;
             } else if member.healthy && has_quorum && !waits_at_entry && self.node.is_leaving(*id) {
                 member.healthy = false;
@@ -135,10 +143,12 @@ impl StatusReporter {
 
     /// A replica that has no members or no contact with the leader may only be waiting for its snapshot.
     fn outside(&self, responses: &ProbeResults) -> Option<String> {
-        let transfer = self.local.notes.get(Concern::SnapshotTransfer).filter(|_| !self.quorum.is_available());
-        let transfer =
-            transfer.map(|text| format!("replica {} is not serving clients, because {text}", self.node.id()));
-        transfer.or_else(|| super::outside::outside(&self.node, &self.quorum, &self.reach, responses))
+        let has_diverged = self.local.notes.get(Concern::Diverged).is_some() && !self.quorum.is_removed();
+        let reason =
+            has_diverged.then(|| WRITES_STOPPED.to_owned()).or_else(|| self.local.notes.get(Concern::SnapshotTransfer));
+        let reason = reason.filter(|_| !self.quorum.is_available());
+        let reason = reason.map(|text| format!("replica {} is not serving clients, because {text}", self.node.id()));
+        reason.or_else(|| super::outside::outside(&self.node, &self.quorum, &self.reach, responses))
     }
 
     fn pods(&self, members: impl Iterator<Item = ReplicaId>) -> Vec<PodStatus> {
@@ -248,6 +258,10 @@ fn withdrawn(withdrawal: &Withdrawal) -> impl Iterator<Item = Problem> {
 
 /// Returns why the leader is rejecting writes, if it is.
 fn refusal(leader: &wire::StatusResponse) -> Option<String> {
+    // The leader's own text has only one of the two choices.
+    if leader.problems.iter().any(|problem| problem.kind == Concern::Diverged.name()) {
+        return Some(WRITES_STOPPED.into());
+    }
     let refuses = |kind: &str| matches!(ProblemKind::named(kind), ProblemKind::NoMajority | ProblemKind::DiskLow);
     leader
         .problems

@@ -11,6 +11,7 @@ mod checksum;
 mod corruption_record;
 mod disk;
 mod flusher;
+mod history_record;
 mod identity;
 mod idle_trim;
 pub mod install;

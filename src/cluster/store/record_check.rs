@@ -144,7 +144,7 @@ impl RecordChecker {
         batch.write();
     }
 
-    fn disk(&self) -> io::Result<Arc<Disk>> {
+    pub(super) fn disk(&self) -> io::Result<Arc<Disk>> {
         self.disk.upgrade().ok_or_else(stopping)
     }
 }

@@ -530,6 +530,9 @@ pub struct StatusResponse {
     /// A JSON-encoded report on the replica's probes of the other replicas' client ports and relays, or empty.
     #[prost(bytes = "vec", tag = "72")]
     pub probes: ::prost::alloc::vec::Vec<u8>,
+    /// A JSON-encoded report on the committed log, and on the members whose logs have diverged from it. Empty before 0.6.0.
+    #[prost(bytes = "vec", tag = "80")]
+    pub history: ::prost::alloc::vec::Vec<u8>,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Acknowledged {

@@ -1,0 +1,105 @@
+//! After a power failure, a reverted replica and a lagging one form a majority that lacks an acknowledged revocation.
+
+use crate::support::{Cluster, eventually};
+use std::process::Command;
+use std::time::Duration;
+
+const TIMEOUT: Duration = Duration::from_secs(60);
+/// The only replica that has the revocation.
+const INTACT: u64 = 1;
+const REVERTED: u64 = 2;
+const LAGGING: u64 = 3;
+
+/// Deletes the user "leaver", cuts the power, and reverts a disk. Returns the cluster with all replicas stopped.
+async fn after_power_failure() -> Cluster {
+    let mut cluster = Cluster::start(3).await;
+    let leaver = cluster.create_user(INTACT, "leaver");
+    let (data, image) = (cluster.replica_dir(REVERTED).join("data"), cluster.replica_dir(REVERTED).join("image"));
+    cluster.stop(REVERTED).await;
+    assert!(Command::new("cp").arg("-a").args([&data, &image]).status().unwrap().success());
+    cluster.start_replica(REVERTED);
+    cluster.healthy().await;
+    cluster.stop(LAGGING).await;
+    cluster.healthy().await;
+    cluster.cli(INTACT, &format!("users destroy -i {leaver} --force"));
+    // This write syncs the record that the deletion is committed.
+    cluster.create_user(INTACT, "before");
+    cluster.kill(INTACT);
+    cluster.kill(REVERTED);
+    std::fs::remove_dir_all(&data).unwrap();
+    std::fs::rename(image, data).unwrap();
+    cluster
+}
+
+/// Returns a cluster whose majority has accepted a write before the intact replica returned.
+async fn diverged() -> Cluster {
+    let mut cluster = after_power_failure().await;
+    cluster.start_replica(REVERTED);
+    cluster.start_replica(LAGGING);
+    cluster.healthy().await;
+    cluster.create_user(REVERTED, "after");
+    cluster.start_replica(INTACT);
+    for text in [
+        "NO WRITES",
+        "1 possible revocation (user.delete",
+        "discard those of replicas 2, 3, stop this replica, run \"cluster recover\"",
+        "replica 2: its log has diverged from that of replica 1",
+        "replica 3: its log has diverged from that of replica 1",
+        "discard those of replica 1, run \"cluster remove 1\"",
+    ] {
+        cluster.status_contains(REVERTED, text, true).await;
+    }
+    cluster.refuses(LAGGING, "users create refused", "the replicas have diverged");
+    cluster.status_contains(INTACT, "OUTSIDE: replica 1 is not serving clients, because the replicas have", true).await;
+    cluster
+}
+
+/// Returns the users of this test that a replica has.
+fn users(cluster: &Cluster, id: u64) -> Vec<&'static str> {
+    let list = cluster.cli(id, "users list -o json");
+    let names = ["leaver", "before", "after", "refused"].into_iter();
+    names.filter(|name| list.contains(&format!("\"{name}\""))).collect()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn recovery_keeps_the_revocation() {
+    let mut cluster = diverged().await;
+    cluster.stop(INTACT).await;
+    cluster.cli(INTACT, "cluster recover --force --production");
+    cluster.start_replica(INTACT);
+    for id in [REVERTED, LAGGING] {
+        assert!(cluster.wait_for_failure(id).await.contains("replaced by a recovered one"));
+    }
+    cluster.healthy().await;
+    cluster.create_user(INTACT, "later");
+    assert_eq!(users(&cluster, INTACT), ["before"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn writes_stay_stopped_until_the_minority_is_removed() {
+    let mut cluster = diverged().await;
+    (1..=3).for_each(|id| cluster.kill(id));
+    cluster.start_replica(REVERTED);
+    cluster.start_replica(LAGGING);
+    cluster.status_contains(REVERTED, "NO WRITES", true).await;
+    cluster.refuses(REVERTED, "users create refused", "the replicas have diverged");
+
+    cluster.remove(REVERTED, INTACT);
+    cluster.create_user(LAGGING, "later");
+    cluster.status_contains(REVERTED, "diverged", false).await;
+    cluster.healthy().await;
+    assert_eq!(users(&cluster, LAGGING), ["leaver", "after"]);
+    assert!(cluster.cli(REVERTED, "audit list --action replica.remove").contains("replica 1"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn nothing_is_lost_if_the_intact_replica_starts_first() {
+    let mut cluster = after_power_failure().await;
+    cluster.start_replica(INTACT);
+    eventually("the intact replica responds", TIMEOUT, || !cluster.status_text(INTACT).is_empty()).await;
+    cluster.start_replica(REVERTED);
+    cluster.start_replica(LAGGING);
+    cluster.healthy().await;
+    cluster.create_user(LAGGING, "after");
+    assert_eq!(users(&cluster, REVERTED), ["before", "after"]);
+}
