@@ -1,5 +1,7 @@
 //! Reads a backup from a file or an object, or recovers a point in time from a directory or a prefix.
 
+mod revocations;
+
 use super::context::Context;
 use super::error::Error;
 use super::s3::S3Args;
@@ -7,6 +9,7 @@ use quorumscale_cluster::archive::{RecoveryError, Storage, recover};
 use quorumscale_cluster::backup::{Backup, BackupError, EncryptionKey, RemoteBackup, with_former_secrets};
 use quorumscale_s3::S3Target;
 use quorumscale_state::Time;
+use revocations::Revocations;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
@@ -25,6 +28,7 @@ pub(super) struct SourceArgs {
     s3: S3Args,
 }
 
+#[derive(Clone)]
 pub(super) struct Source {
     name: String,
     location: Option<S3Target>,
@@ -128,28 +132,74 @@ impl Source {
         recovered
     }
 
+    /// Recovers from the prefix, or from the directory or the places to which it was moved.
+    async fn recover(&self, key: &EncryptionKey, report: &mut dyn FnMut(&str)) -> Result<Backup, RecoveryError> {
+        let mut recovered = match &self.location {
+            Some(location) => {
+                recover(&Storage::bucket(location)?, key, self.until, self.cluster.as_deref(), report).await
+            }
+            None => self.recover_directory(Path::new(&self.name), key, report).await,
+        };
+        for moved in self.moved() {
+            if let Err(RecoveryError::Empty(_) | RecoveryError::TooEarly { .. } | RecoveryError::UnknownCluster(..)) =
+                recovered
+            {
+                report(&format!("An earlier restore moved the older backups to {}.", moved.display()));
+                recovered = self.recover_directory(&moved, key, report).await;
+            }
+        }
+        recovered
+    }
+
+    /// Returns the newest intact data of a cluster, or by default of the one that has replaced the others.
+    async fn newest(&self, key: &EncryptionKey, cluster: Option<String>) -> Result<Backup, RecoveryError> {
+        let newest = Self { until: None, cluster, ..self.clone() };
+        match newest.recover(key, &mut |_| ()).await {
+            Err(RecoveryError::Broken { intact_until, .. }) if Some(intact_until) > self.until => {
+                Self { until: Some(intact_until), ..newest }.recover(key, &mut |_| ()).await
+            }
+            recovered => recovered,
+        }
+    }
+
+    /// Prints the revocations that `restored` lacks. Later data that cannot be read doesn't prevent a restore.
+    async fn report_revocations(&self, context: &mut Context<'_>, key: &EncryptionKey, restored: &Backup) {
+        context.eprintln("Looking for later revocations ...");
+        let (own, mut found) = (&restored.contents().cluster_id, Revocations::default());
+        let mut add = |later: Backup| {
+            found.add(restored.state(), later.state());
+            later.state().clock()
+        };
+        let successor = self.newest(key, None).await;
+        let is_own = successor.as_ref().is_ok_and(|later| later.contents().cluster_id == *own);
+        let mut ends = vec![successor.map(&mut add)];
+        // An earlier restore may have left out some of this cluster's changes.
+        if !is_own {
+            ends.push(self.newest(key, Some(own.clone())).await.map(&mut add));
+        }
+        if let Some(end) = ends.iter().flatten().max() {
+            context.eprintln(&found.describe(*end));
+        }
+        if let Some(error) = ends.into_iter().find_map(Result::err) {
+            let error = error.to_string();
+            context.warn(&format!(
+                "some later data cannot be read ({}). Look for further revocations in your log stream or other records",
+                error.lines().next().unwrap_or_default().trim_end_matches(':')
+            ));
+        }
+    }
+
     pub(super) async fn read(&self, context: &mut Context<'_>, key: &EncryptionKey) -> Result<Backup, Error> {
         if self.may_have_history() {
-            let (cluster, report) = (self.cluster.as_deref(), &mut |line: &str| context.eprintln(line));
-            let mut recovered = match &self.location {
-                Some(location) => {
-                    recover(&Storage::bucket(location).map_err(failed)?, key, self.until, cluster, report).await
-                }
-                None => self.recover_directory(Path::new(&self.name), key, report).await,
-            };
-            for moved in self.moved() {
-                if let Err(
-                    RecoveryError::Empty(_) | RecoveryError::TooEarly { .. } | RecoveryError::UnknownCluster(..),
-                ) = recovered
-                {
-                    report(&format!("An earlier restore moved the older backups to {}.", moved.display()));
-                    recovered = self.recover_directory(&moved, key, report).await;
-                }
-            }
+            let recovered = self.recover(key, &mut |line: &str| context.eprintln(line)).await;
             match recovered {
                 // The URL may be an object's.
                 Err(RecoveryError::Empty(_))
-                    if self.location.is_some() && self.until.is_none() && cluster.is_none() => {}
+                    if self.location.is_some() && self.until.is_none() && self.cluster.is_none() => {}
+                Ok(backup) if self.until.is_some() => {
+                    self.report_revocations(context, key, &backup).await;
+                    return Ok(backup);
+                }
                 recovered => return recovered.map_err(failed),
             }
         }

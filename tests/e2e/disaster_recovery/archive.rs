@@ -53,7 +53,11 @@ async fn directory_restores_any_time_and_reports_damage() {
     assert!(machines.ok(2, &inspect).contains("trash"));
 
     std::fs::write(stored.last().unwrap(), original).unwrap();
-    let _restored = machines.set_up(2, &format!("setup --restore {source} --until {before_mistake}"), READY).await;
+    let restored = machines.set_up(2, &format!("setup --restore {source} --until {before_mistake}"), READY).await;
+    let output = restored.output();
+    let (_, undone) = output.split_once("--until undoes these changes").expect(&output);
+    let (undone, _) = undone.split_once("The list ends").expect(&output);
+    assert!(undone.contains("deleted the user alice") && !undone.contains("bob"), "{output}");
     let users = machines.ok(2, "users list");
     assert!(users.contains("alice") && users.contains("bob"), "{users}");
 }
