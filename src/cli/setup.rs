@@ -3,6 +3,7 @@
 mod certificates;
 mod entry_point;
 mod inherit;
+mod own_certificate;
 mod source;
 
 use super::context::Context;
@@ -10,9 +11,10 @@ use super::error::Error;
 use super::machine::{self, MachineArgs, ReplicaPaths};
 use entry_point::{EntryPoint, Route, SERVER_URL, parse_virtual_ip};
 use inherit::OldCluster;
+use own_certificate::CertificateArgs;
 use quorumscale_cluster::backup::{Backup, Restore, RestoreTarget};
 use quorumscale_cluster::invite::PEER_PORT;
-use quorumscale_config::{Config, NewReplica};
+use quorumscale_config::{Config, NewReplica, TlsFiles};
 use quorumscale_state::ReplicaId;
 use source::{OpenedBackup, RestoreArgs};
 use std::io::ErrorKind;
@@ -39,6 +41,8 @@ pub(super) struct Setup {
     ignore_old_cluster: bool,
     #[command(flatten)]
     restore: RestoreArgs,
+    #[command(flatten)]
+    certificate: CertificateArgs,
     #[command(flatten)]
     https: super::https::Choices,
 }
@@ -80,9 +84,14 @@ pub(super) async fn run(context: &mut Context<'_>, setup: &Setup) -> Result<(), 
                 "the backup has its own domain and DNS provider: change them afterward with \"dns https enable\"",
             ));
         }
-        let old = OldCluster::of(opened.backup.state());
+        let (replaced, has_url) = (replaced_config(context, &paths), url.is_some());
+        let old = OldCluster::of(opened.backup.state(), address, replaced.as_ref().map(|config| &config.server_url));
         let can_hold = |ip| quorumscale_client_access::check_virtual_ip(ip).is_ok();
         let entry = old.entry_point(url, route, address, can_hold)?;
+        let certificate = setup.certificate.choose(context, &entry, replaced.as_ref())?;
+        if certificate.is_none() && !has_url {
+            own_certificate::check_in_backup(opened.backup.state(), &entry.url)?;
+        }
         // On a machine with a server, --force only confirms replacing it.
         if !setup.ignore_old_cluster && !existing.is_empty() {
             old.check_stopped(&entry, address)?;
@@ -95,7 +104,7 @@ pub(super) async fn run(context: &mut Context<'_>, setup: &Setup) -> Result<(), 
         {
             context.warn(&running.to_string());
         }
-        restore(context, &paths, address, &entry, opened).await?;
+        restore(context, &paths, address, &entry, certificate.as_ref(), opened).await?;
         context.eprintln(&old.explain(&entry, address));
         entry
     } else {
@@ -104,7 +113,7 @@ pub(super) async fn run(context: &mut Context<'_>, setup: &Setup) -> Result<(), 
             (None, Route::Direct) => EntryPoint::ask(context, address)?,
             (url, route) => Some(EntryPoint::new(url, route, address)?),
         };
-        create(context, &paths, address, choice, &setup.https, was_asked).await?
+        create(context, &paths, address, choice, setup, was_asked).await?
     };
     if entry.virtual_ip().is_some() {
         machine::allow_virtual_ip(context, &paths)?;
@@ -118,13 +127,16 @@ async fn create(
     paths: &ReplicaPaths,
     address: IpAddr,
     choice: Option<EntryPoint>,
-    https: &super::https::Choices,
+    setup: &Setup,
     was_asked: bool,
 ) -> Result<EntryPoint, Error> {
     let is_explicit = choice.is_some();
     let entry = choice.map_or_else(|| EntryPoint::new(None, Route::Direct, address), Ok)?;
     let has_data = paths.has_data();
-    let id = known_replica(context, paths).map_or(1, |config| config.cluster.id);
+    let replaced = replaced_config(context, paths);
+    // Existing data stays in use under the same ID.
+    let id = replaced.as_ref().filter(|_| has_data).map_or(1, |config| config.cluster.id);
+    let own = setup.certificate.choose(context, &entry, replaced.as_ref())?;
     let new = new_replica(id, paths, address, &entry);
     if paths.existing_files().is_empty() {
         check_ports(&new)?;
@@ -137,10 +149,10 @@ async fn create(
         // A stored URL would take precedence over the one in the new file.
         settings.unset(SERVER_URL);
     }
-    let certificates = certificates::choose(context, https, &entry, was_asked).await?;
+    let certificates = certificates::choose(context, &setup.https, &entry, was_asked).await?;
     certificates.settings.into_iter().for_each(|(key, value)| settings.set(key, value));
     paths.prepare()?;
-    write_config(context, paths, &new, certificates.covers_server)?;
+    write_config(context, paths, &new, own.as_ref(), certificates.covers_server)?;
     paths.allow_new_cluster()?;
     paths.write_initial_settings(settings)?;
     // An existing cluster keeps its stored settings, which this command cannot see.
@@ -156,6 +168,7 @@ async fn restore(
     paths: &ReplicaPaths,
     address: IpAddr,
     entry: &EntryPoint,
+    certificate: Option<&TlsFiles>,
     opened: OpenedBackup,
 ) -> Result<(), Error> {
     let new = new_replica(1, paths, address, entry);
@@ -165,14 +178,16 @@ async fn restore(
     check_ports(&new)?;
     paths.prepare()?;
     if paths.has_data() {
-        context.eprintln(&format!("Moved the existing data to {}", paths.move_data_aside()?.display()));
+        let moved_to = paths.move_data_aside()?;
+        context.eprintln(&format!("Moved the existing data to {}", moved_to.display()));
+        certificate.map_or(Ok(()), |files| own_certificate::copy_back(files, &paths.data_dir, &moved_to))?;
     }
     // The old server may have had no public port either.
     let uses_dns = entry.url.is_https()
         && entry.url.ip().is_none()
         && quorumscale_util::outbound::is_private(address)
         && opened.backup.state().stored_setting(quorumscale_config::key::DNS_CHALLENGE_PROVIDER.name()).is_some();
-    let config = write_config(context, paths, &new, uses_dns)?;
+    let config = write_config(context, paths, &new, certificate, uses_dns)?;
     let mut settings = entry.settings(address);
     let notes = inherit::adjust_settings(&mut settings, &opened);
     paths.write_initial_settings(settings)?;
@@ -217,19 +232,18 @@ fn write_config(
     context: &mut Context<'_>,
     paths: &ReplicaPaths,
     new: &NewReplica,
+    certificate: Option<&TlsFiles>,
     uses_dns: bool,
 ) -> Result<Config, Error> {
-    let challenge = if uses_dns { "tls_letsencrypt_challenge_type: DNS-01\n" } else { "" };
-    let config = paths.write_config(context, &(new.first_file("quorumscale setup") + challenge))?;
+    let challenge = if uses_dns && certificate.is_none() { "tls_letsencrypt_challenge_type: DNS-01\n" } else { "" };
+    let config = paths.write_config(context, &(new.first_file_with("quorumscale setup", certificate) + challenge))?;
     context.eprintln(&format!("Wrote {}", paths.config.display()));
     Ok(config)
 }
 
-/// Returns the configuration for existing data, which the new replica keeps using under the same ID.
-fn known_replica(context: &Context<'_>, paths: &ReplicaPaths) -> Option<Config> {
-    let loaded =
-        paths.has_data().then(|| quorumscale_config::load(Some(&paths.config), &context.environment).ok())??;
-    Some(loaded.config)
+/// Returns the configuration that this command replaces, if there is a valid one.
+fn replaced_config(context: &Context<'_>, paths: &ReplicaPaths) -> Option<Config> {
+    Some(quorumscale_config::load(Some(&paths.config), &context.environment).ok()?.config)
 }
 
 /// Checks that the ports are free, so that the error is reported here and not in the server's log.

@@ -4,7 +4,7 @@ use super::listen_addr;
 use super::load::{self, LoadError};
 use super::settings::Setting;
 use super::tree::{SyntaxError, Value};
-use super::{Peer, ServerUrl};
+use super::{Peer, ServerUrl, TlsFiles};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 
@@ -101,12 +101,20 @@ impl NewReplica {
 
     /// Renders the file for a replica that creates a cluster. `command` names the command that generates it.
     pub fn first_file(&self, command: &str) -> String {
+        self.first_file_with(command, None)
+    }
+
+    /// Like [`Self::first_file`], but serves HTTPS with `certificate` instead of ACME if there is one.
+    pub fn first_file_with(&self, command: &str, certificate: Option<&TlsFiles>) -> String {
         let url = self.server_url.clone().or_else(|| Self::plain_url(self.address).parse().ok());
         let mut map = Map::new();
         if let Some(url) = &url {
             set(&mut map, "server_url", url.as_str());
             set(&mut map, "listen_addr", &self.main_listener(url.port()).to_string());
-            if url.is_https() {
+            if let Some(TlsFiles { cert, key }) = certificate {
+                set(&mut map, "tls_cert_path", &cert.display().to_string());
+                set(&mut map, "tls_key_path", &key.display().to_string());
+            } else if url.is_https() {
                 set(&mut map, "tls_letsencrypt_hostname", url.host());
             }
         }

@@ -238,7 +238,7 @@ pub fn check_validity(certificate: &CertificateDer<'_>, now: Time) -> Result<(),
 
 /// Checks the validity period and name of a certificate that is itself trusted. `openssl req -x509` marks its output as
 /// a CA and puts the host only in the common name, and the Web PKI rules allow neither.
-fn verify_local(certificate: &CertificateDer<'_>, name: &ServerName<'_>, now: UnixTime) -> Result<(), Error> {
+pub fn verify_local(certificate: &CertificateDer<'_>, name: &ServerName<'_>, now: UnixTime) -> Result<(), Error> {
     let parsed = CertificateFields::parse(certificate).ok_or(CertificateError::BadEncoding)?;
     let now = Time(1000 * now.as_secs().cast_signed());
     if now < parsed.not_before {

@@ -245,6 +245,53 @@ async fn setup_force_keeps_data() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn restore_keeps_the_url_and_certificate_from_the_files() {
+    let machines = Machines::new().await;
+    let (address, config) = (machines.address(1), machines.dir(1).join("config.yaml"));
+    let created = rcgen::generate_simple_self_signed([address.to_string()]).expect("a certificate");
+    let cert = machines.file("cert.pem", Some(&created.cert.pem()));
+    let key = machines.file("key.pem", Some(&created.signing_key.serialize_pem()));
+    let read = |extension: &str| std::fs::read_to_string(config.with_extension(extension)).expect("a configuration");
+
+    // This cluster has had its URL and its certificate only in a file.
+    machines.set_up(1, "setup", "sudo tailscale up").await.kill();
+    std::fs::remove_dir_all(machines.dir(1).join("data")).expect("the data can be removed");
+    let own = read("yaml").replace("http://", "https://").replace("initial_state: existing", "initial_state: new")
+        + &format!("tls_cert_path: {cert}\ntls_key_path: {key}\n");
+    std::fs::write(&config, &own).expect("an edit");
+    let mut old = Process::start(&mut machines.command(1, "serve"), &machines.dir(1).join("log"));
+    let backup_key = machines.file("backup.key", Some(&"07".repeat(32)));
+    let source = format!("{} --key-file {backup_key}", machines.file("backup", None));
+    eventually("a backup has the replica's report", JOIN_TIMEOUT, || {
+        machines.run(1, &format!("backup save {source}")).status.success()
+            && machines.ok(1, &format!("backup inspect {source}")).contains("replica_access")
+    })
+    .await;
+    old.kill();
+
+    let restore = format!("setup --restore {source} --force");
+    let serves_own_certificate = async |line: &str| {
+        let mut server = machines.set_up(1, line, &format!("will reconnect at https://{address}:8080")).await;
+        eventually("the restored server is ready", JOIN_TIMEOUT, || machines.voters(1) == [1]).await;
+        let served =
+            crate::support::https_get((address, 8080), &address.to_string(), &created.cert.pem(), "/livez").await;
+        assert_eq!(served.expect("a response").1, *created.cert.der());
+        server.kill();
+    };
+    serves_own_certificate(&restore).await;
+    let generated = read("yaml");
+    // A data directory that is moved aside is named after the second.
+    tokio::time::sleep(Duration::from_secs(1)).await;
+    serves_own_certificate(&restore).await;
+    assert_eq!([read("yaml.before"), read("yaml.before-2")], [own, generated]);
+
+    std::fs::remove_dir_all(machines.dir(1)).expect("the machine can be wiped");
+    let refused = machines.fails(1, &format!("{restore} --address {address}"));
+    assert!(refused.contains("add --tls-cert FILE") && !config.exists(), "{refused}");
+    serves_own_certificate(&format!("{restore} --tls-cert {cert} --tls-key {key}")).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn replicas_share_the_url_of_a_load_balancer() {
     let machines = Machines::new().await;
     let (url, config) = (machines.url(50), |machine| machines.dir(machine).join("config.yaml"));

@@ -134,12 +134,23 @@ impl ReplicaPaths {
         })?;
         print_warnings(context, &loaded.notes);
         if self.has_own_config() {
-            let old = self.config.with_extension("yaml.before");
+            let old = self.unused_name_for_old_config();
             fs::rename(&self.config, &old).map_err(|error| failed(&old, &error))?;
             context.eprintln(&format!("Moved the previous configuration to {}", old.display()));
         }
         fs::rename(&new, &self.config).map_err(|error| failed(&self.config, &error))?;
         Ok(Config { file: Some(self.config.clone()), ..loaded.config })
+    }
+
+    /// Returns the first of `config.yaml.before`, `config.yaml.before-2` and so on that doesn't exist. The first file
+    /// may be the only one that was written by hand.
+    fn unused_name_for_old_config(&self) -> PathBuf {
+        let (mut name, mut number) = (self.config.with_extension("yaml.before"), 1);
+        while name.symlink_metadata().is_ok() {
+            number += 1;
+            name = self.config.with_extension(format!("yaml.before-{number}"));
+        }
+        name
     }
 
     /// Writes the cluster's secret to the default path, readable only by the server.

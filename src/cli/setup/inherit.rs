@@ -31,13 +31,36 @@ pub(super) struct OldCluster {
 }
 
 impl OldCluster {
-    pub(super) fn of(state: &State) -> Self {
-        Self {
+    /// Reads the stored settings, and else what the replicas reported from their files. The restore is on the machine
+    /// at `address`, whose previous configuration had `own_url`.
+    pub(super) fn of(state: &State, address: IpAddr, own_url: Option<&ServerUrl>) -> Self {
+        let reports = || state.replicas().filter_map(|replica| state.replica_access(replica.id));
+        let reported_ip = || reports().find_map(|report| Some(report.virtual_ip.as_ref()?.address));
+        let reported_balancer = || {
+            let mut files = state.replicas().filter_map(|replica| state.file_settings(replica.id));
+            files.find_map(|file| Some(file.get(LOAD_BALANCER)?.summary.clone()))
+        };
+        let old = Self {
             url: state.setting_text(SERVER_URL).and_then(|url| url.parse().ok()),
-            virtual_ip: state.setting_text(VIRTUAL_IP).and_then(|ip| ip.parse().ok()),
-            load_balancer: state.setting_text(LOAD_BALANCER).is_some_and(|value| value == "true"),
+            virtual_ip: state.setting_text(VIRTUAL_IP).and_then(|ip| ip.parse().ok()).or_else(reported_ip),
+            load_balancer: state.setting_text(LOAD_BALANCER).or_else(reported_balancer).is_some_and(|it| it == "true"),
             replicas: state.replicas().flat_map(|replica| replica.client_addresses.clone()).collect(),
-        }
+        };
+        let urls: Vec<ServerUrl> = reports().filter_map(|report| report.server_url.parse().ok()).collect();
+        Self { url: old.url.clone().or_else(|| old.url_from_files(&urls, address, own_url)), ..old }
+    }
+
+    /// Returns the URL that all replicas had in their files, or else the one that this machine had.
+    fn url_from_files(&self, urls: &[ServerUrl], address: IpAddr, own_url: Option<&ServerUrl>) -> Option<ServerUrl> {
+        let common = urls.first().filter(|first| urls.iter().all(|url| url == *first));
+        let url = common.or(own_url.filter(|own| urls.contains(own)))?;
+        let is_usable = match url.ip() {
+            Some(ip) if ip == address => self.virtual_ip.is_none() && !self.load_balancer,
+            // The address of another machine doesn't lead to this one.
+            Some(ip) => !ip.is_loopback() && !self.replicas.contains(&ip),
+            None => true,
+        };
+        is_usable.then(|| url.clone())
     }
 
     /// Returns the entry point of the restored cluster. The flags `url` and `route` take precedence.
@@ -53,7 +76,7 @@ impl OldCluster {
         let virtual_ip = self.virtual_ip.filter(|ip| new_ip.is_none_or(|new| new == *ip) && can_hold(*ip));
         let route = match (route, virtual_ip) {
             (Route::Direct, Some(ip)) => Route::VirtualIp(ip),
-            (Route::Direct, None) if self.load_balancer && keeps_url => Route::LoadBalancer,
+            (Route::Direct, None) if self.load_balancer && keeps_url && self.url.is_some() => Route::LoadBalancer,
             (route, _) => route,
         };
         // A name can be pointed anywhere, but a URL with an IP address works only with that address.
@@ -196,6 +219,26 @@ mod tests {
         assert_eq!(restore(&by_name, "https://new.example.com", Route::Direct, true).1, Route::Direct);
         let (url, _, text) = restore(&by_name, "", Route::VirtualIp(ip(200)), true);
         assert!(url == "https://vpn.example.com" && text.contains("once that URL leads to 10.0.0.200"), "{text}");
+    }
+
+    #[test]
+    fn url_in_the_files_is_kept_if_it_can_lead_to_this_machine() {
+        let (one, two) = ("https://one.example.com", "https://two.example.com");
+        for (reported, own, expected) in [
+            (&[one, one][..], "", one),
+            (&[one, one], two, one),
+            (&[one, two], "", ""),
+            (&[one, two], two, two),
+            (&[], two, ""),
+            (&["http://10.0.0.9:8081"], "", "http://10.0.0.9:8081"),
+            (&["http://10.0.0.1:8080"], "", ""),
+            (&["http://127.0.0.1:8080"], "", ""),
+            (&["http://10.0.0.50:8080"], "", "http://10.0.0.50:8080"),
+        ] {
+            let urls: Vec<ServerUrl> = reported.iter().map(|url| url.parse().unwrap()).collect();
+            let found = old("", None).url_from_files(&urls, ip(9), own.parse().ok().as_ref());
+            assert_eq!(found.as_ref().map_or("", ServerUrl::as_str), expected, "{reported:?} {own}");
+        }
     }
 
     #[test]

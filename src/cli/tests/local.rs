@@ -515,6 +515,27 @@ fn setup_rejects_ineffective_flags() {
 }
 
 #[test]
+fn setup_checks_own_certificate_before_it_writes() {
+    let dir = tempfile::tempdir().unwrap();
+    let [own, other] = ["own", "other"].map(|name| {
+        let created = rcgen::generate_simple_self_signed([format!("{name}.test")]).unwrap();
+        let path = dir.path().join(name).display().to_string();
+        std::fs::write(format!("{path}.pem"), created.cert.pem()).unwrap();
+        std::fs::write(format!("{path}.key"), created.signing_key.serialize_pem()).unwrap();
+        path
+    });
+    for (url, cert, key, error) in [
+        ("http://127.0.0.1:8080", &own, &own, "--tls-cert needs an HTTPS URL"),
+        ("https://own.test", &own, &other, "cannot use the certificate"),
+        ("https://own.test", &format!("{own}-missing"), &own, "cannot use the certificate"),
+        ("https://own.test", &other, &other, "use a current certificate for own.test"),
+    ] {
+        let printed = failed_setup(&format!("--server-url {url} --tls-cert {cert}.pem --tls-key {key}.key"), "");
+        assert!(printed.contains(error), "{url} {cert}: {printed}");
+    }
+}
+
+#[test]
 fn setup_asks_how_clients_reach_the_cluster() {
     for (answers, error) in [
         ("5\n", "enter a number from 1 to 4"),
