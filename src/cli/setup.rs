@@ -9,6 +9,7 @@ mod source;
 use super::context::Context;
 use super::error::Error;
 use super::machine::{self, MachineArgs, ReplicaPaths};
+use super::production::{self, ProductionArgs};
 use entry_point::{EntryPoint, Route, SERVER_URL, parse_virtual_ip};
 use inherit::OldCluster;
 use own_certificate::CertificateArgs;
@@ -16,6 +17,7 @@ use quorumscale_cluster::backup::{Backup, Restore, RestoreTarget};
 use quorumscale_cluster::invite::PEER_PORT;
 use quorumscale_config::{Config, NewReplica, TlsFiles};
 use quorumscale_state::ReplicaId;
+use quorumscale_state::restoration::CopyStatus;
 use source::{OpenedBackup, RestoreArgs};
 use std::io::ErrorKind;
 use std::net::{IpAddr, TcpListener};
@@ -42,6 +44,8 @@ pub(super) struct Setup {
     #[command(flatten)]
     restore: RestoreArgs,
     #[command(flatten)]
+    purpose: ProductionArgs,
+    #[command(flatten)]
     certificate: CertificateArgs,
     #[command(flatten)]
     https: super::https::Choices,
@@ -63,6 +67,13 @@ impl Setup {
 pub(super) async fn run(context: &mut Context<'_>, setup: &Setup) -> Result<(), Error> {
     let paths = ReplicaPaths::find(context)?;
     let existing = paths.existing_files();
+    let is_rehearsal = setup.purpose.is_rehearsal();
+    if is_rehearsal && paths.has_data() && !paths.data_dir.join(production::REPORT_FILE).exists() {
+        return Err(Error::message(format!(
+            "--rehearse would replace the server whose data is in {}: rehearse on another machine",
+            paths.data_dir.display()
+        )));
+    }
     if !existing.is_empty() && !context.globals.force {
         return Err(Error::message(format!(
             "a server is already set up on this machine:\n  {}\nUse --force to replace the configuration and keep a \
@@ -86,27 +97,33 @@ pub(super) async fn run(context: &mut Context<'_>, setup: &Setup) -> Result<(), 
         }
         let (replaced, has_url) = (replaced_config(context, &paths), url.is_some());
         let old = OldCluster::of(opened.backup.state(), address, replaced.as_ref().map(|config| &config.server_url));
-        let can_hold = |ip| quorumscale_client_access::check_virtual_ip(ip).is_ok();
+        let can_hold = |ip| !is_rehearsal && quorumscale_client_access::check_virtual_ip(ip).is_ok();
         let entry = old.entry_point(url, route, address, can_hold)?;
         let certificate = setup.certificate.choose(context, &entry, replaced.as_ref())?;
         if certificate.is_none() && !has_url {
             own_certificate::check_in_backup(opened.backup.state(), &entry.url)?;
         }
+        let checks_old_cluster = !setup.ignore_old_cluster && !is_rehearsal;
         // On a machine with a server, --force only confirms replacing it.
-        if !setup.ignore_old_cluster && !existing.is_empty() {
+        if checks_old_cluster && !existing.is_empty() {
             old.check_stopped(&entry, address)?;
-        } else if !setup.ignore_old_cluster && !context.globals.force {
+        } else if checks_old_cluster && !context.globals.force {
             entry.check_unused()?;
         }
-        // A restore may be a rehearsal next to the running cluster, so this is not an error.
+        // The old cluster can keep running until the new one is confirmed, so this is not an error.
         if let Some(Err(running)) =
-            (existing.is_empty() && !setup.ignore_old_cluster).then(|| old.check_stopped(&entry, address))
+            (existing.is_empty() && checks_old_cluster).then(|| old.check_stopped(&entry, address))
         {
             context.warn(&running.to_string());
         }
-        restore(context, &paths, address, &entry, certificate.as_ref(), opened).await?;
-        context.eprintln(&old.explain(&entry, address));
+        let status = setup.purpose.choose(context);
+        restore(context, &paths, address, &entry, certificate.as_ref(), opened, status).await?;
+        if !is_rehearsal {
+            context.eprintln(&old.explain(&entry, address));
+        }
         entry
+    } else if setup.purpose.is_given() {
+        return Err(Error::message("--production and --rehearse need --restore with the backup to restore"));
     } else {
         let was_asked = url.is_none() && route == Route::Direct;
         let choice = match (url, route) {
@@ -170,6 +187,7 @@ async fn restore(
     entry: &EntryPoint,
     certificate: Option<&TlsFiles>,
     opened: OpenedBackup,
+    status: CopyStatus,
 ) -> Result<(), Error> {
     let new = new_replica(1, paths, address, entry);
     if !paths.existing_files().is_empty() {
@@ -192,7 +210,14 @@ async fn restore(
     let notes = inherit::adjust_settings(&mut settings, &opened);
     paths.write_initial_settings(settings)?;
     context.eprintln(&format!("Restoring into {} ...", config.data_dir.display()));
-    let cluster = write_data(opened.backup, &config).await?;
+    let report = (status == CopyStatus::Rehearsal).then(|| production::report(&opened.backup));
+    let cluster = write_data(opened.backup, &config, status).await?;
+    if let Some(report) = report {
+        // The report is printed last, by the process that sees the server start.
+        let file = config.data_dir.join(production::REPORT_FILE);
+        std::fs::write(&file, report + "\n")
+            .map_err(|error| Error::message(format!("writing {}: {error}", file.display())))?;
+    }
     paths.chown_data()?;
     context.eprintln(&format!("Restored as cluster {cluster}"));
     for note in notes {
@@ -202,14 +227,14 @@ async fn restore(
 }
 
 /// Creates the replica's data, and returns the ID of the new cluster.
-async fn write_data(backup: Backup, config: &Config) -> Result<String, Error> {
+async fn write_data(backup: Backup, config: &Config, status: CopyStatus) -> Result<String, Error> {
     let target = RestoreTarget {
         id: ReplicaId(config.cluster.id),
         data_dir: config.data_dir.clone(),
         address: config.cluster.advertise_addr.clone(),
         secret_path: config.cluster.secret_path.clone(),
     };
-    let restored = async { Restore::new(backup, target)?.run().await };
+    let restored = async { Restore::new(backup, target)?.with_status(status).run().await };
     restored
         .await
         .map_err(|error| Error::message(format!("{error}\nFix this, then run the command again with --force")))

@@ -503,6 +503,7 @@ fn setup_rejects_ineffective_flags() {
         ("--virtual-ip 10.0.0.1/24", "without a prefix length"),
         ("--virtual-ip 127.0.0.5", "loopback"),
         ("--key-file key", "need --restore"),
+        ("--rehearse", "need --restore"),
         ("--restore file --s3-region eu", "need --restore s3://"),
         ("--restore https://example.com/backup", "must be a URL such as s3://"),
         ("--restore s3://id:hunter2@backups", "--restore must not contain credentials"),

@@ -63,3 +63,19 @@ async fn rehearsal_reports_its_data_and_is_never_confirmed() {
     assert!(cluster.cli(1, "cluster status").contains("REHEARSAL"));
     assert!(!shared.path().exists() && receiver.log().requests == 0);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn rehearsal_runs_next_to_production_but_never_replaces_it() {
+    let machines = Machines::new().await;
+    let _production = machines.set_up(1, "setup", READY).await;
+    machines.ok(1, "users create alice");
+    let backup = format!("{} --key-file {}", machines.file("backup", None), machines.file("key", Some(KEY)));
+    machines.ok(1, &format!("backup save {backup}"));
+    let rehearse = format!("setup --restore {backup} --rehearse");
+    let error = machines.fails(1, &format!("{rehearse} --force"));
+    assert!(error.contains("rehearse on another machine"), "{error}");
+
+    let _rehearsal = machines.set_up(2, &rehearse, "Users in all tailnets: 1").await;
+    assert_eq!(machines.status(2)["rehearsal"], true);
+    machines.ok(1, "users create bob");
+}
