@@ -260,3 +260,41 @@ tests:
             exp_annotations:
               summary: "No replica holds the virtual IP, so clients that restart cannot reconnect."
               action: "\"cluster status\" shows why. See docs/guides/client-access.md."
+
+  - name: keys are about to expire
+    interval: 1m
+    input_series:
+      - { series: 'quorumscale_keys_expiring{job="quorumscale", instance="a:9090", kind="api_key"}', values: "0x9 2x70" }
+      - { series: 'quorumscale_keys_expiring{job="quorumscale", instance="a:9090", kind="auth_key"}', values: "0x9 2x70" }
+      - { series: 'quorumscale_keys_expiring{job="quorumscale", instance="a:9090", kind="server_node_key"}', values: "0x9 2x70" }
+      - { series: 'quorumscale_keys_expiring{job="quorumscale", instance="a:9090", kind="user_node_key"}', values: "0x9 2x70" }
+    alert_rule_test:
+      - { eval_time: 1h, alertname: QuorumscaleApiKeyExpiring, exp_alerts: [] }
+      - eval_time: 1h15m
+        alertname: QuorumscaleApiKeyExpiring
+        exp_alerts:
+          - exp_labels: { severity: warning }
+            exp_annotations:
+              summary: "API keys expire within a week (2 in total)."
+              action: "Find them with \"apikeys list\", and replace each with \"apikeys create\". Then let the old key run \"apikeys expire\" on itself, which keeps the credentials that it created."
+      - eval_time: 1h15m
+        alertname: QuorumscaleAuthKeyExpiring
+        exp_alerts:
+          - exp_labels: { severity: warning }
+            exp_annotations:
+              summary: "Reusable auth keys expire within a week (2 in total)."
+              action: "Find them with \"preauthkeys list\", and replace each with \"preauthkeys create\" wherever new nodes use it. Existing nodes are not affected."
+      - eval_time: 1h15m
+        alertname: QuorumscaleServerNodeKeyExpiring
+        exp_alerts:
+          - exp_labels: { severity: warning }
+            exp_annotations:
+              summary: "Keys of tagged nodes or routers expire within a week (2 in total)."
+              action: "Find them with \"nodes list --status expiring\". Log in again on each, or run \"nodes expire -i ID --disable\". See \"Key expiry\" in docs/guides/machines.md."
+      - eval_time: 1h15m
+        alertname: QuorumscaleUserNodeKeyExpiring
+        exp_alerts:
+          - exp_labels: { severity: info }
+            exp_annotations:
+              summary: "Keys of users' nodes expire within a week (2 in total)."
+              action: "Find them with \"nodes list --status expiring\", and ask their users to log in again. See \"Key expiry\" in docs/guides/machines.md."

@@ -1,5 +1,6 @@
 //! Periodically updates the cluster, tailnet and process gauges in `/metrics`, and samples the cluster's activity.
 
+use super::key_expiry;
 use super::process::Process;
 use metrics::{describe_gauge, gauge};
 use quorumscale_cluster::{Cluster, ClusterStatus};
@@ -15,6 +16,7 @@ const UPDATE_INTERVAL: Duration = Duration::from_secs(5);
 /// Updates the gauges until `stop` is canceled. [`crate::metrics::install`] must be called first.
 pub async fn run(cluster: Cluster, history: Arc<History>, stop: CancellationToken) {
     describe();
+    key_expiry::describe();
     gauge!("quorumscale_build_info", "version" => env!("CARGO_PKG_VERSION")).set(1.0);
     let mut counted = None;
     loop {
@@ -26,6 +28,7 @@ pub async fn run(cluster: Cluster, history: Arc<History>, stop: CancellationToke
             tailnet(&view);
             tailnet_lock(&view);
         }
+        key_expiry::update(&view, cluster.now());
         process();
         let status = history.activity.sample(&cluster).await;
         members(&status);

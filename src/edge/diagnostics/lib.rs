@@ -4,6 +4,7 @@ pub mod allocator;
 pub mod debug;
 pub mod gauges;
 mod help;
+mod key_expiry;
 pub mod metrics;
 pub mod node_metrics;
 pub mod process;
