@@ -242,7 +242,7 @@ groups:
       - alert: QuorumscaleReplicaImpaired
         expr: >-
           max by (kind) (quorumscale_status_problem{job="quorumscale",
-          kind=~"replica-unreachable|replica-unhealthy|cut-off|other-secret|outside|unstable|stateful-set-quorum"}) == 1
+          kind=~"replica-unreachable|replica-unhealthy|behind|outbound|cut-off|other-secret|outside|unstable|stateful-set-quorum"}) == 1
         for: 3m
         labels: { severity: warning }
         annotations:
@@ -278,6 +278,14 @@ groups:
         annotations:
           summary: "An upgrade, a secret rotation or a membership change has not finished ({{ $labels.kind }})."
           action: "\"cluster status\" shows the next step."
+
+      - alert: QuorumscaleWritesStalled
+        expr: max(quorumscale_status_problem{job="quorumscale", kind="writes-stalled"}) == 1
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "Writes time out, because fewer than a majority of the replicas can store them."
+          action: "\"cluster status\" names the replicas. Start those that are down, and check the others' disks and links."
 
       - alert: QuorumscaleCrashing
         expr: max by (kind) (quorumscale_status_problem{job="quorumscale", kind=~"stalled|crashed"}) == 1

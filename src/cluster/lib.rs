@@ -239,8 +239,8 @@ impl Cluster {
         self.scope.as_ref().map_or(self.replica.node.feed().subscribers(), |scope| &scope.subscribers)
     }
 
-    /// Returns a receiver that is `true` while this replica is in contact with a quorum. The value changes about 5 s
-    /// after contact is lost.
+    /// Returns a receiver that is `true` while this replica is in contact with a quorum and keeps up with its log.
+    /// The value changes about 5 s after either stops.
     pub fn quorum(&self) -> watch::Receiver<bool> {
         self.replica.quorum.subscribe()
     }
@@ -279,8 +279,15 @@ impl Cluster {
     }
 
     /// Returns the time at which each other member last responded, or an empty list if this replica is not the leader.
+    /// A member that is too far behind to serve clients counts as silent, because it cannot close its sessions.
     pub fn peer_contact(&self) -> Vec<PeerContact> {
-        self.replica.node.peer_contact()
+        let mut contacts = self.replica.node.peer_contact();
+        for contact in &mut contacts {
+            if let Some(since) = self.replica.prober.progress.stepped_back(contact.id) {
+                contact.last = contact.last.min(Some(since));
+            }
+        }
+        contacts
     }
 
     /// Returns `false` while the state still has an earlier run of this replica on record. Sessions

@@ -77,6 +77,7 @@ pub async fn tcp(
     limiter: ListenerLimiter,
     stop: CancellationToken,
 ) {
+    let router = router.layer(axum::middleware::map_response(close_if_unavailable));
     let slots = Arc::new(Semaphore::new(MAX_CONNECTIONS));
     while let Some((slot, (stream, peer))) = next_connection(&slots, &stop, || accept_client(&listener)).await {
         let (tls, router, limiter, stop) = (tls.clone(), router.clone(), limiter.clone(), stop.clone());
@@ -86,6 +87,14 @@ pub async fn tcp(
             drop(slot);
         });
     }
+}
+
+/// Closes the connection after a 503. A client would otherwise retry on it, and never choose another replica.
+async fn close_if_unavailable(mut response: axum::response::Response) -> axum::response::Response {
+    if response.status() == http::StatusCode::SERVICE_UNAVAILABLE {
+        response.headers_mut().insert(http::header::CONNECTION, http::HeaderValue::from_static("close"));
+    }
+    response
 }
 
 /// Serves `router` on a Unix socket until `stop` is canceled. The socket is for local administrators, who need no API
@@ -281,6 +290,21 @@ mod tests {
         let size =
             size_of_val(&tcp_connection(stream, address, None, Router::new(), limiter, CancellationToken::new()));
         assert!(size <= 4096, "{size} bytes");
+    }
+
+    #[tokio::test]
+    async fn only_an_unavailable_response_closes_the_connection() {
+        for (status, stays_open) in
+            [(http::StatusCode::NOT_FOUND, true), (http::StatusCode::SERVICE_UNAVAILABLE, false)]
+        {
+            let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+            let mut stream = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+            let router = Router::new().route("/", get(move || std::future::ready(status)));
+            let limiter = ListenerLimiter::new(Limits::default(), Arc::new(TrustedProxies::new(Vec::new())));
+            tokio::spawn(tcp(listener.into(), None, router, limiter, CancellationToken::new()));
+            assert!(request_root(&mut stream).await.is_some());
+            assert_eq!(request_root(&mut stream).await.is_some(), stays_open, "{status}");
+        }
     }
 
     #[tokio::test]

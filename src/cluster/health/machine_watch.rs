@@ -1,12 +1,13 @@
-//! Monitors this host's free disk space, disk latency and clock. If the leader's host has a problem or the other
-//! replicas can't reach it, the leader transfers leadership to a healthy replica.
+//! Monitors this host's free disk space, disk latency and clock. If the leader's host has a problem, or is cut off
+//! from replicas, clients or other services, the leader transfers leadership to a healthy replica.
 
 use crate::health::LocalHealth;
 use crate::peer_monitor::Prober;
 use crate::raft::leader_transfer::Handover;
 use crate::raft::node::RaftNode;
 use crate::status::{Problem, ProblemKind};
-use crate::wire;
+use crate::{Concern, wire};
+use quorumscale_state::ReplicaId;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -39,7 +40,8 @@ impl MachineWatch {
         let mut not_before = Instant::now();
         loop {
             self.health.check();
-            let (low, cause) = (self.health.is_disk_low(), self.health.reason_not_to_lead());
+            let (low, cause) =
+                (self.health.is_disk_low(), self.health.reason_not_to_lead().or_else(|| self.isolation()));
             if let Some(cause) = cause.filter(|_| *self.node.leadership().borrow() && Instant::now() >= not_before) {
                 self.transfer_from_unhealthy(cause).await;
                 not_before = Instant::now() + if low { PAUSE_WHEN_LOW } else { PAUSE };
@@ -48,23 +50,47 @@ impl MachineWatch {
         }
     }
 
+    /// Returns why this replica may be unable to do the leader's outgoing work, if it is.
+    fn isolation(&self) -> Option<&'static str> {
+        if self.is_withdrawn(self.node.id()) {
+            return Some("this replica's client port was withdrawn");
+        }
+        self.prober.notes().get(Concern::Outbound).map(|_| "this replica cannot connect to a service that others reach")
+    }
+
+    fn is_withdrawn(&self, id: ReplicaId) -> bool {
+        self.node.feed().view().withdrawal(id).client_port.is_some()
+    }
+
     /// Transfers leadership to the most up-to-date healthy voter.
     async fn transfer_from_unhealthy(&self, cause: &str) {
         let responses = self.prober.probe_all().await;
         let voters = self.node.members();
+        // A leader that can't store writes or reach its followers is worse than one that can't do outgoing work.
+        let is_urgent = self.health.reason_not_to_lead().is_some();
         let is_healthy = |response: &wire::StatusResponse| {
-            !response.problems.iter().any(|problem| ProblemKind::named(&problem.kind).forbids_leading())
+            !response.has_problem(Concern::Behind)
+                && !response.problems.iter().any(|problem| ProblemKind::named(&problem.kind).forbids_leading())
         };
         let eligible = responses.iter().filter_map(|(id, response)| {
             let response = response.as_ref().ok()?;
             let votes = voters.get(id).is_some_and(|(_, votes)| *votes);
-            (*id != self.node.id() && votes && is_healthy(response)).then_some((response.applied, *id))
+            let is_connected = !self.is_withdrawn(*id) && !response.has_problem(Concern::Outbound);
+            let is_eligible = *id != self.node.id() && votes && is_healthy(response) && (is_connected || is_urgent);
+            is_eligible.then_some((is_connected, response.applied, *id))
         });
-        let Some((_, to)) = eligible.max() else { return };
+        let Some((_, _, to)) = eligible.max() else { return };
         tracing::warn!("{cause}; transferring leadership to replica {to}");
         if let Err(reason) = self.handover.transfer(Some(to)).await {
             tracing::warn!("cannot transfer leadership: {reason}");
         }
+    }
+}
+
+impl wire::StatusResponse {
+    /// Returns true if the replica reports this concern as one of its problems.
+    pub(crate) fn has_problem(&self, concern: Concern) -> bool {
+        self.problems.iter().any(|problem| problem.kind == concern.name())
     }
 }
 

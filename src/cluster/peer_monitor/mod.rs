@@ -6,12 +6,14 @@
 //! | Module | Decides |
 //! |---|---|
 //! | [`quorum`] | whether this replica is connected to a quorum |
+//! | [`backlog`] | whether this replica keeps up with the leader, and whether the leader commits its entries |
 //! | [`reach`] | whether connections work in one direction only: between follower and leader, or leader and most others |
-//! | [`progress`] | whether a member has stopped applying the log |
+//! | [`progress`] | whether a member has stopped storing or applying the log |
 //! | [`relocation`] | whether a member has moved to its address in `cluster.peers` |
 //! | [`removal`] | whether this replica was removed |
 //! | [`standby`] | when to open the connections that this replica needs if it becomes the leader |
 
+mod backlog;
 mod probe;
 mod progress;
 mod quorum;

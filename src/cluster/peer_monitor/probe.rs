@@ -5,6 +5,7 @@ use crate::health::clock_skew::PeerClocks;
 use crate::peer::{ConnectionPurpose, PeerConnections, is_superseded, never_sent};
 use crate::raft::node::RaftNode;
 use crate::status::local::LocalStatus;
+use crate::status::notes::Notes;
 use crate::wire::{self, ErrorCode};
 use futures::future::join_all;
 use quorumscale_state::ReplicaId;
@@ -73,6 +74,11 @@ pub struct Prober {
 impl Prober {
     pub fn new(node: &Arc<RaftNode>, clocks: &Arc<PeerClocks>, local: &Arc<LocalStatus>) -> Self {
         Self { node: node.clone(), clocks: clocks.clone(), local: local.clone(), progress: Progress::default() }
+    }
+
+    /// Returns the notes in this replica's own status.
+    pub fn notes(&self) -> &Notes {
+        &self.local.notes
     }
 
     /// Requests the status of every member.

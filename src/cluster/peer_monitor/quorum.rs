@@ -1,5 +1,6 @@
 //! Determines whether this replica is connected to a quorum.
 
+use super::backlog::Backlog;
 use crate::peer_monitor::{Prober, set_removed};
 use crate::raft::node::RaftNode;
 use openraft::ServerState;
@@ -27,6 +28,8 @@ pub struct Quorum {
     is_available: watch::Sender<bool>,
     /// Whether this replica was removed, in which case it never regains quorum.
     removed: AtomicBool,
+    /// Whether this replica fails to keep up with the log, in which case contact is not enough to serve clients.
+    behind: AtomicBool,
     /// Whether a test is simulating quorum loss.
     #[cfg(any(test, feature = "testing"))]
     pub simulate_loss: AtomicBool,
@@ -46,6 +49,7 @@ impl Default for Quorum {
             contact: Mutex::new(Contact { last_contact: Instant::now(), timeout: TIMEOUT, established: false }),
             is_available: watch::Sender::new(false),
             removed: AtomicBool::new(false),
+            behind: AtomicBool::new(false),
             #[cfg(any(test, feature = "testing"))]
             simulate_loss: AtomicBool::new(false),
         }
@@ -53,7 +57,7 @@ impl Default for Quorum {
 }
 
 impl Quorum {
-    /// Returns a receiver that is `true` while there is a quorum.
+    /// Returns a receiver that is `true` while there is a quorum and this replica keeps up with it.
     pub fn subscribe(&self) -> watch::Receiver<bool> {
         self.is_available.subscribe()
     }
@@ -76,6 +80,18 @@ impl Quorum {
         let is_new = !self.removed.swap(true, Ordering::Relaxed);
         self.set(false);
         is_new
+    }
+
+    /// Returns true if this replica is in contact with a quorum, but too far behind it to serve clients.
+    pub fn is_behind(&self) -> bool {
+        self.behind.load(Ordering::Relaxed) && !self.is_lost()
+    }
+
+    pub(super) fn set_behind(&self, is_behind: bool) {
+        self.behind.store(is_behind, Ordering::Relaxed);
+        if is_behind {
+            self.set(false);
+        }
     }
 
     /// Returns true if there has been no contact with a quorum for [`TIMEOUT`].
@@ -115,7 +131,7 @@ impl Quorum {
         drop(contact);
         #[cfg(any(test, feature = "testing"))]
         let is_connected = is_connected && !self.simulate_loss.load(Ordering::Relaxed);
-        if is_connected && !self.is_removed() {
+        if is_connected && !self.is_removed() && !self.is_behind() {
             self.set(true);
         }
     }
@@ -124,13 +140,13 @@ impl Quorum {
         let changed = self.is_available.send_if_modified(|before| std::mem::replace(before, quorum) != quorum);
         match (changed, quorum) {
             (true, true) => tracing::info!("connected to a quorum"),
-            (true, false) => {
+            (true, false) if !self.is_behind() => {
                 tracing::warn!(
                     "no quorum: no contact with a majority of the replicas for {:.0?}",
                     self.contact().timeout
                 )
             }
-            (false, _) => {}
+            _ => {}
         }
     }
 }
@@ -156,11 +172,13 @@ impl QuorumWatch {
             () = self.recovered() => {}
         }
         let mut changes = self.node.raft().server_metrics();
+        let mut backlog = Backlog::default();
         loop {
             let last_contact = tokio::select! {
                 () = self.node.stopping().cancelled() => return,
-                last_contact = self.poll_leader() => last_contact,
+                last_contact = self.poll_leader(&mut backlog) => last_contact,
             };
+            backlog.publish(&self.quorum, self.prober.notes());
             last_contact
                 .into_iter()
                 .for_each(|at| self.quorum.record_contact(at, self.node.timing().allow(TIMEOUT, 4)));
@@ -205,10 +223,11 @@ impl QuorumWatch {
         }
     }
 
-    /// Asks the leader when it last had contact with a quorum.
-    async fn poll_leader(&self) -> Option<Instant> {
+    /// Asks the leader when it last had contact with a quorum, and compares log positions with it.
+    async fn poll_leader(&self, backlog: &mut Backlog) -> Option<Instant> {
         let metrics = self.node.metrics();
         if metrics.state == ServerState::Leader {
+            backlog.lead(&self.node, &metrics);
             return self.node.last_quorum_contact(&metrics);
         }
         let leader = ReplicaId(metrics.current_leader?);
@@ -225,6 +244,7 @@ impl QuorumWatch {
         // The leader must be in contact with both a quorum and this replica. The latter fails if this replica was
         // removed or the network works in only one direction.
         let age = response.quorum_age_ms?.max(response.caller_age_ms?);
+        backlog.follow(&self.node, &response);
         sent_at.checked_sub(Duration::from_millis(age))
     }
 }

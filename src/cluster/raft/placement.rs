@@ -53,7 +53,8 @@ impl Placement {
     /// Transfers leadership if this replica is the leader and another one is better placed.
     pub async fn place_leader(&mut self, node: &RaftNode, handover: &Handover, responses: &ProbeResults) {
         let voters: Vec<ReplicaId> = node.metrics().membership_config.membership().voter_ids().map(ReplicaId).collect();
-        let status = |id: &ReplicaId| responses.get(id)?.as_ref().ok().filter(|_| !node.is_leaving(*id));
+        let may_lead = |id: ReplicaId| !node.is_leaving(id) && node.feed().view().withdrawal(id).client_port.is_none();
+        let status = |id: &ReplicaId| responses.get(id)?.as_ref().ok().filter(|_| may_lead(*id));
         let Some(leader) = status(&node.id()).filter(|_| node.is_leader()) else {
             *self = Placement { last_move: self.last_move, ..Placement::default() };
             return;

@@ -1,6 +1,6 @@
 //! The client access section of `cluster status`, and the checks that the virtual IP relies on.
 
-use crate::{Cluster, ProblemKind};
+use crate::{Cluster, Concern, ProblemKind, Unavailable};
 use quorumscale_state::{LeaseHolder, ReplicaId};
 use quorumscale_util::boxed::SpawnBoxed;
 
@@ -42,6 +42,7 @@ impl Cluster {
         let reasons = [
             (self.is_removed(), "removed from the cluster"),
             (self.leaving().is_cancelled(), "stopping"),
+            (self.is_behind(), "behind the leader"),
             (!*self.quorum().borrow(), "no quorum"),
             (self.noise_key().is_none(), "not set up yet"),
             (!self.knows_this_run(), "just started"),
@@ -50,6 +51,19 @@ impl Cluster {
             (self.replica.health.is_disk_full(), "the disk is full or missing"),
         ];
         reasons.into_iter().find_map(|(applies, reason)| applies.then_some(reason))
+    }
+
+    /// Returns true if this replica has handed its clients over, because it fails to keep up with the leader.
+    pub fn is_behind(&self) -> bool {
+        self.replica.quorum.is_behind()
+    }
+
+    /// Fails if this replica is behind or writes time out, which neither heartbeats nor reads reveal.
+    pub fn check_progress(&self) -> Result<(), Unavailable> {
+        if self.is_behind() {
+            return Err(Unavailable::Behind(self.id()));
+        }
+        self.replica.notes.get(Concern::WritesStalled).map_or(Ok(()), |text| Err(Unavailable::Refused(text)))
     }
 
     /// Returns every member with its peer address.
@@ -72,6 +86,8 @@ impl Cluster {
         let Ok(Ok(status)) = request.await else { return false };
         status.incarnation == run.incarnation
             && status.applied.is_some_and(|applied| index.saturating_sub(applied) <= MAX_LAG)
+            && !status.has_problem(Concern::Behind)
+            && !status.has_problem(Concern::SnapshotTransfer)
             && !status.problems.iter().any(|problem| ProblemKind::named(&problem.kind).serves_nobody())
     }
 }

@@ -13,6 +13,8 @@ use strum::VariantArray;
 pub enum Concern {
     Archive,
     Backup,
+    /// This replica fails to store or apply the leader's log, and has handed its clients over.
+    Behind,
     Certificate,
     /// This replica's own listener fails the join check.
     ClientPort,
@@ -54,6 +56,8 @@ pub enum Concern {
     /// A SCIM token is suspended, the upgrade is about to suspend credentials, or a leaver has a second user.
     OrphanedCredentials,
     OtherSecret,
+    /// This replica cannot connect to a service that another replica reaches.
+    Outbound,
     Outside,
     PlainHttp,
     PolicyFile,
@@ -82,6 +86,8 @@ pub enum Concern {
     Unstable,
     UpgradeDropped,
     VirtualIp,
+    /// The leader has a quorum, but no majority stores its entries.
+    WritesStalled,
 }
 
 /// Where `cluster status` shows a reported concern.
@@ -102,7 +108,12 @@ impl Concern {
 
     pub(crate) fn placement(self) -> Placement {
         match self {
-            Self::ClientPort | Self::Diverged | Self::SnapshotTransfer | Self::Stalled => Placement::ReplicaProblem,
+            Self::Behind
+            | Self::ClientPort
+            | Self::Diverged
+            | Self::Outbound
+            | Self::SnapshotTransfer
+            | Self::Stalled => Placement::ReplicaProblem,
             Self::Delegation
             | Self::FormatHeld
             | Self::JoinsDegraded
@@ -110,7 +121,8 @@ impl Concern {
             | Self::JoinsUnverified
             | Self::OrphanedCredentials
             | Self::PlainHttp
-            | Self::PolicyNotDelivered => Placement::ClusterNote,
+            | Self::PolicyNotDelivered
+            | Self::WritesStalled => Placement::ClusterNote,
             _ => Placement::ReplicaNote,
         }
     }

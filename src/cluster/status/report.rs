@@ -101,12 +101,12 @@ impl StatusReporter {
             if member.term.is_some() {
                 member.problems.extend(withdrawn(self.node.feed().view().withdrawal(*id)));
             }
-            let stalled = member.applied.and_then(|applied| self.prober.progress.problem(*id, applied, Instant::now()));
+            let stalled = self.prober.progress.problem(*id, responses, Instant::now());
+            let reports = |concern| responses.get(id).into_iter().flatten().any(|it| it.has_problem(concern));
             // Such a replica still votes and stores the log, and it reports the cause itself.
-            let mut reported = responses.get(id).into_iter().flatten().flat_map(|response| &response.problems);
-            let waits_at_entry = reported.any(|problem| problem.kind == Concern::Stalled.name());
+            let waits_at_entry = reports(Concern::Stalled);
             let has_diverged = responses.get(id).into_iter().flatten().any(is_on_other_side);
-            if has_diverged || responses.get(id).is_some_and(is_receiving_snapshot) {
+            if has_diverged || reports(Concern::SnapshotTransfer) || (reports(Concern::Behind) && !waits_at_entry) {
                 member.healthy = false;
             } else if member.healthy && has_quorum && !waits_at_entry && self.node.is_leaving(*id) {
                 member.healthy = false;
@@ -124,7 +124,7 @@ impl StatusReporter {
         let spare = healthy_voters.checked_sub(voters / 2 + 1).filter(|_| has_quorum);
         let leads = responses.get(&ReplicaId(leader.unwrap_or(0))).and_then(|response| response.as_ref().ok());
         ClusterStatus {
-            writes_refused: leads.and_then(refusal),
+            writes_refused: leads.and_then(refusal).or_else(|| self.local.notes.get(Concern::WritesStalled)),
             cluster_id: self.node.feed().cluster_id().unwrap_or_default(),
             answered_by: self.node.id().0,
             leader,
@@ -146,7 +146,7 @@ impl StatusReporter {
         let has_diverged = self.local.notes.get(Concern::Diverged).is_some() && !self.quorum.is_removed();
         let reason =
             has_diverged.then(|| WRITES_STOPPED.to_owned()).or_else(|| self.local.notes.get(Concern::SnapshotTransfer));
-        let reason = reason.filter(|_| !self.quorum.is_available());
+        let reason = reason.or_else(|| self.local.notes.get(Concern::Behind)).filter(|_| !self.quorum.is_available());
         let reason = reason.map(|text| format!("replica {} is not serving clients, because {text}", self.node.id()));
         reason.or_else(|| super::outside::outside(&self.node, &self.quorum, &self.reach, responses))
     }
@@ -237,10 +237,6 @@ impl StatusReporter {
     pub fn set_client_access(&self, access: ClientAccess) {
         *self.client_access.lock().unwrap_or_else(PoisonError::into_inner) = Some(access);
     }
-}
-
-fn is_receiving_snapshot(response: &ProbeResult) -> bool {
-    response.iter().flat_map(|it| &it.problems).any(|problem| problem.kind == Concern::SnapshotTransfer.name())
 }
 
 fn withdrawn(withdrawal: &Withdrawal) -> impl Iterator<Item = Problem> {

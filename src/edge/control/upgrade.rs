@@ -100,6 +100,9 @@ fn check_available(shared: &Shared) -> Result<(), UpgradeError> {
     if shared.cluster.is_removed() {
         return Err(UpgradeError::Unavailable(Unavailable::Removed(shared.cluster.id())));
     }
+    if shared.cluster.is_behind() {
+        return Err(UpgradeError::Unavailable(Unavailable::Behind(shared.cluster.id())));
+    }
     if !*shared.quorum.borrow() {
         return Err(UpgradeError::Unavailable(Unavailable::NoQuorum));
     }

@@ -7,9 +7,9 @@ use axum::response::IntoResponse;
 use quorumscale_cluster::Cluster;
 use std::sync::Arc;
 
-/// Reports whether this replica can reach a quorum.
+/// Reports whether this replica can reach a quorum that commits writes.
 pub async fn health(State(options): State<Arc<Options>>) -> impl IntoResponse {
-    let (status, body) = match *options.cluster.quorum().borrow() {
+    let (status, body) = match *options.cluster.quorum().borrow() && options.cluster.check_progress().is_ok() {
         true => (StatusCode::OK, r#"{"status":"pass"}"#),
         false => (StatusCode::SERVICE_UNAVAILABLE, r#"{"status":"fail"}"#),
     };

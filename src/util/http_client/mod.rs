@@ -5,6 +5,7 @@ mod proxy;
 #[cfg(test)]
 mod tests;
 
+use crate::outbound::failures::Destination;
 use crate::outbound::gate::{self, HeldBack};
 use crate::outbound::{Outbound, RestrictedAddress};
 use crate::tls::{self, TrustError, TrustStore};
@@ -352,7 +353,9 @@ impl<'u> Origin<'u> {
     }
 
     async fn connect(&self) -> Result<TcpStream, RequestError> {
-        crate::connect::to((self.host, self.port)).await.map_err(RequestError::Connect)
+        let attempt =
+            Box::pin(async { crate::connect::to((self.host, self.port)).await.map_err(RequestError::Connect) });
+        Destination::new(self.host, self.port, true).track(attempt).await
     }
 
     /// Starts TLS if the URL requires it.

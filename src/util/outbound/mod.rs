@@ -3,6 +3,7 @@
 //! A webhook's URL must not give its author access to services that only the replica can reach: its own listeners, and its
 //! cloud's metadata service. Private networks are allowed, because that is where most receivers run.
 
+pub mod failures;
 pub mod gate;
 #[cfg(test)]
 mod tests;
@@ -162,6 +163,14 @@ impl Outbound {
     }
 
     pub(crate) async fn connect_past_gate(&self, host: &str, port: u16) -> Result<TcpStream, RequestError> {
+        let attempt = Box::pin(self.connect_permitted(host, port));
+        match self.reach {
+            Reach::Public => attempt.await,
+            reach => failures::Destination::new(host, port, reach == Reach::Local).track(attempt).await,
+        }
+    }
+
+    async fn connect_permitted(&self, host: &str, port: u16) -> Result<TcpStream, RequestError> {
         let resolved = tokio::net::lookup_host((host, port)).await.map_err(RequestError::Connect)?;
         let permitted = self.permitted(resolved).map_err(RequestError::Restricted)?;
         crate::connect::to_any(permitted).await.map_err(RequestError::Connect)

@@ -23,6 +23,7 @@ struct HealthAnswer {
 
 /// Performs a linearizable read, so that a partitioned replica does not report itself as healthy.
 async fn health(State(options): State<Arc<Options>>) -> Result<Json<HealthAnswer>, OperationError> {
+    options.cluster.check_progress()?;
     options.cluster.linearizable().await?;
     Ok(Json(HealthAnswer { database_connectivity: true }))
 }

@@ -21,6 +21,7 @@
 mod decision;
 pub(crate) mod endpoint;
 mod observer;
+mod outbound;
 
 use endpoint::Endpoint;
 use observer::Observer;
@@ -81,7 +82,7 @@ pub(super) async fn run(cluster: &Cluster, file: &Config, config: &LiveConfig) {
             cluster.metronome().tick(ROUND).await;
         }
     };
-    tokio::join!(observe, decide);
+    tokio::join!(observe, decide, outbound::run(cluster));
 }
 
 /// Returns the other replicas whose client ports pass this replica's probes.
