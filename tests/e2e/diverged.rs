@@ -1,6 +1,6 @@
 //! After a power failure, a reverted replica and a lagging one form a majority that lacks an acknowledged revocation.
 
-use crate::support::{Cluster, eventually};
+use crate::support::{Cluster, Settings, eventually};
 use std::process::Command;
 use std::time::Duration;
 
@@ -12,7 +12,8 @@ const LAGGING: u64 = 3;
 
 /// Deletes the user "leaver", cuts the power, and reverts a disk. Returns the cluster with all replicas stopped.
 async fn after_power_failure() -> Cluster {
-    let mut cluster = Cluster::start(3).await;
+    let cluster_config = "  snapshot_every: 40\n  keep_log: 10\n".into();
+    let mut cluster = Cluster::start_with(3, Settings { cluster_config, ..Settings::default() }).await;
     let leaver = cluster.create_user(INTACT, "leaver");
     let (data, image) = (cluster.replica_dir(REVERTED).join("data"), cluster.replica_dir(REVERTED).join("image"));
     cluster.stop(REVERTED).await;
@@ -31,13 +32,16 @@ async fn after_power_failure() -> Cluster {
     cluster
 }
 
-/// Returns a cluster whose majority has accepted a write before the intact replica returned.
-async fn diverged() -> Cluster {
+/// Returns a cluster whose majority has accepted writes before the intact replica returned.
+async fn diverged(extra_writes: usize) -> Cluster {
     let mut cluster = after_power_failure().await;
     cluster.start_replica(REVERTED);
     cluster.start_replica(LAGGING);
     cluster.healthy().await;
     cluster.create_user(REVERTED, "after");
+    for number in 0..extra_writes {
+        cluster.create_user(REVERTED, &format!("user{number}"));
+    }
     cluster.start_replica(INTACT);
     for text in [
         "NO WRITES",
@@ -63,7 +67,8 @@ fn users(cluster: &Cluster, id: u64) -> Vec<&'static str> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn recovery_keeps_the_revocation() {
-    let mut cluster = diverged().await;
+    // The majority purges its log, so Raft would send a snapshot.
+    let mut cluster = diverged(60).await;
     cluster.stop(INTACT).await;
     cluster.cli(INTACT, "cluster recover --force --production");
     cluster.start_replica(INTACT);
@@ -77,7 +82,7 @@ async fn recovery_keeps_the_revocation() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn writes_stay_stopped_until_the_minority_is_removed() {
-    let mut cluster = diverged().await;
+    let mut cluster = diverged(0).await;
     (1..=3).for_each(|id| cluster.kill(id));
     cluster.start_replica(REVERTED);
     cluster.start_replica(LAGGING);

@@ -72,14 +72,16 @@ impl PeerMonitor {
     /// own removal, since the leader stops contacting it.
     pub async fn run(self) {
         let (mut placement, mut standby) = (Placement::default(), Standby::default());
+        // The first poll decides whom this replica may vote for, and the members are only known once Raft responds.
+        let _ = self.node.current_vote().await;
         while !self.quorum.is_removed() {
             let next = self.node.metronome().next(CHECK_INTERVAL);
             let responses = self.prober.probe_all().await;
             if responses.values().flatten().any(|response| response.caller_removed) {
                 set_removed(&self.node, &self.quorum);
             }
-            self.reach.update(&responses).await;
             self.rollback.update(&responses).await;
+            self.reach.update(&responses).await;
             self.prober.progress.update(&responses, tokio::time::Instant::now());
             relocation::find_moved(&self.node, &self.prober, &responses).await;
             placement.place_leader(&self.node, &self.handover, &responses).await;

@@ -53,6 +53,8 @@ struct Findings {
     vote: Option<Vote>,
     /// The leader and index of the newest entry that a responding voter on this side has committed.
     newest: Option<((u64, u64), u64)>,
+    /// Whether the members have been polled since the start.
+    has_polled: bool,
 }
 
 impl Report {
@@ -92,9 +94,11 @@ impl Divergence {
     }
 
     /// Returns false if a candidate lacks an entry that a responding voter has committed. Raft only elects such a
-    /// candidate if a disk was reverted, and that voter can be elected instead.
+    /// candidate if a disk was reverted, and that voter can be elected instead. No candidate gets a vote before the first
+    /// poll, because an election after a power failure could finish sooner.
     pub fn may_vote_for(&self, last_log: Option<LogId>) -> bool {
-        last_log.map(Run::from).map(|run| (run.leader, run.last)) >= self.findings().newest
+        let findings = self.findings();
+        findings.has_polled && last_log.map(Run::from).map(|run| (run.leader, run.last)) >= findings.newest
     }
 
     /// Returns the field for this replica's status response.
@@ -175,6 +179,7 @@ impl Divergence {
         let allies = reports.iter().filter(|(id, _)| votes(*id) && !conflicts.contains_key(id));
         let newest = allies.filter_map(|(_, theirs)| theirs.history.newest());
         findings.newest = newest.map(|run| (run.leader, run.last)).max();
+        findings.has_polled = true;
         conflicts
     }
 
