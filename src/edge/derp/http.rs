@@ -19,6 +19,7 @@ use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use tokio_util::io::{CopyToBytes, SinkWriter, StreamReader};
 
+const UPGRADE_HEADERS: [(&str, &str); 2] = [("upgrade", "DERP"), ("connection", "Upgrade")];
 const MAX_CHALLENGE: usize = 64;
 /// The size limit of a WebSocket message. A client sends each frame as one message.
 const MAX_MESSAGE: usize = frame::HEADER_LEN + frame::KEY_LEN + frame::MAX_PACKET;
@@ -49,6 +50,10 @@ async fn derp(
     let inherited = request.extensions_mut().remove::<HandshakePermit>();
     let permit = || inherited.unwrap_or_else(|| relay.handshake_permit(addr));
     match websocket {
+        // Another replica only checks that the upgrade arrives. A session would count as a failed handshake.
+        _ if wants_derp && header_has(request.headers(), &header::USER_AGENT, "quorumscale-probe") => {
+            (StatusCode::SWITCHING_PROTOCOLS, UPGRADE_HEADERS).into_response()
+        }
         _ if relay.inner.stopping.is_cancelled() => busy("this relay is stopping"),
         Ok(upgrade) if wants_websocket => upgrade_websocket(upgrade, relay.clone(), addr, permit()),
         _ if wants_derp => upgrade_raw(request, relay.clone(), addr, permit()),
@@ -73,12 +78,8 @@ fn upgrade_raw(mut request: Request, relay: Relay, addr: IpAddr, permit: Handsha
             Err(e) => tracing::debug!(%addr, "relay: upgrade failed: {e}"),
         }
     });
-    let headers = [
-        (header::UPGRADE, HeaderValue::from_static("DERP")),
-        (header::CONNECTION, HeaderValue::from_static("Upgrade")),
-    ];
     let derp_headers = [("Derp-Version", "2".to_owned()), ("Derp-Public-Key", public_key)];
-    (StatusCode::SWITCHING_PROTOCOLS, headers, derp_headers, Body::empty()).into_response()
+    (StatusCode::SWITCHING_PROTOCOLS, UPGRADE_HEADERS, derp_headers, Body::empty()).into_response()
 }
 
 /// Upgrades to a WebSocket, which browsers use. The binary messages form a stream of bytes, and

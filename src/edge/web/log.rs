@@ -12,7 +12,7 @@ use std::time::Instant;
 pub async fn requests(request: Request, next: Next) -> Response {
     // Replicas probe each other every two seconds. Anyone can send the header, so it only hides these public paths.
     let is_probe = request.headers().get("user-agent").is_some_and(|agent| agent == "quorumscale-probe");
-    if is_probe && matches!(request.uri().path(), "/key" | "/ts2021" | "/derp/probe") {
+    if is_probe && matches!(request.uri().path(), "/key" | "/ts2021" | "/derp" | "/derp/probe") {
         return next.run(request).await;
     }
     let started = Instant::now();

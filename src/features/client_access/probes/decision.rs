@@ -2,6 +2,7 @@
 
 use super::{Finding, Observation, Report};
 use quorumscale_state::{Replica, ReplicaId, Withdrawal};
+use std::collections::BTreeMap;
 
 type Service = fn(&Observation) -> &Finding;
 const CLIENT_PORT: Service = |seen| &seen.client_port;
@@ -41,6 +42,21 @@ pub fn warning(reports: &[Report]) -> Option<String> {
     Some(format!(
         "no replica can reach another's {failed}, so failures there are not detected and nothing is withdrawn. If \
          clients can connect, allow the replicas to connect too (behind NAT, this requires hairpinning)"
+    ))
+}
+
+/// Returns a warning about the STUN ports that fail every probe.
+pub fn stun_warning(reports: &[Report]) -> Option<String> {
+    let mut findings = BTreeMap::<u64, Vec<&Finding>>::new();
+    for (id, seen) in reports.iter().flat_map(|report| &report.observations) {
+        findings.entry(*id).or_default().extend(Some(&seen.stun).filter(|found| **found != Finding::None));
+    }
+    let failing = findings.iter().filter(|(_, found)| found.iter().all(|found| reason(found).is_some()));
+    let failed = failing.filter_map(|(id, found)| Some(format!("replica {id} ({})", reason(found.first()?)?)));
+    let failed = failed.reduce(|one, other| format!("{one} and {other}"))?;
+    Some(format!(
+        "STUN fails at {failed}, so clients may be unable to connect directly: open that port to clients and to the \
+         other replicas"
     ))
 }
 
@@ -90,6 +106,20 @@ mod tests {
     fn withdraws_a_replica_only_if_no_other_reaches_it() {
         assert!(withdraws_third([".+-", "+.-", "++."], false));
         assert!(!withdraws_third([".--", "+.+", "++."], true));
+    }
+
+    #[test]
+    fn warns_about_a_stun_port_only_if_no_replica_reaches_it() {
+        let warning = |rows| {
+            let mut reports = reports(rows);
+            for seen in reports.iter_mut().flat_map(|report| report.observations.values_mut()) {
+                seen.stun = std::mem::take(&mut seen.client_port);
+            }
+            stun_warning(&reports)
+        };
+        assert!(warning([".+-", "+.-", "++."]).unwrap().starts_with("STUN fails at replica 3 (timed out), so"));
+        assert_eq!(warning([".+-", "+.+", "?-."]), None);
+        assert_eq!(stun_warning(&reports([".+-", "+.-", "++."])), None, "the previous release doesn't probe STUN");
     }
 
     #[test]

@@ -1,7 +1,7 @@
 //! Sends one probe. Each uses a new connection, because firewalls often let established ones continue.
 
 use futures::future::select_ok;
-use http::{HeaderMap, Request, header};
+use http::{HeaderMap, HeaderValue, Request, StatusCode, header};
 use quorumscale_config::{Config, ServerUrl};
 use quorumscale_state::{Relay, Time};
 use quorumscale_util::certificate_verifier::CertificateVerifier;
@@ -19,6 +19,9 @@ use tokio_rustls::TlsConnector;
 /// The timeout for connecting, and again for the response.
 const TIMEOUT: Duration = Duration::from_secs(2);
 const MAX_ADDRESSES: usize = 16;
+/// Makes a request longer than one packet, so that a path that drops full-size packets fails the probe.
+const PADDING: usize = 1600;
+const RELAY_PATH: &str = "/derp";
 
 /// Accepts any certificate, so that callers can examine it. Probes carry no secrets, and clients may trust a CA that this
 /// host doesn't.
@@ -30,7 +33,7 @@ pub static PROBE_TLS: LazyLock<TlsConnector> = LazyLock::new(|| {
     Arc::new(builder.dangerous().with_custom_certificate_verifier(verifier).with_no_client_auth()).into()
 });
 
-/// A request that a working service responds to with status 200.
+/// A request that a working service responds to with status 200, or with an upgrade if it is a relay.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Endpoint {
     /// The name or IP address to connect to.
@@ -87,11 +90,9 @@ impl Endpoint {
     /// Returns the addresses in the relay map. There is at least one.
     pub fn of_relay(relay: &Relay) -> Vec<Self> {
         let host = unbracketed(&relay.host_name);
-        let by_name =
-            Self { address: host.clone(), port: relay.derp_port, host, tls: true, path: "/derp/probe".into() };
-        let addresses = relay.ipv4.map(IpAddr::from).into_iter().chain(relay.ipv6.map(IpAddr::from));
-        let endpoints: Vec<_> = addresses.map(|ip| by_name.at(ip)).collect();
-        if endpoints.is_empty() { vec![by_name] } else { endpoints }
+        let endpoint =
+            |address| Self { address, port: relay.derp_port, host: host.clone(), tls: true, path: RELAY_PATH.into() };
+        relay_hosts(relay).into_iter().map(endpoint).collect()
     }
 
     /// Returns the same request for another address.
@@ -118,13 +119,23 @@ impl Endpoint {
                     (FailureKind::Refused, error.kind().to_string())
                 }
                 Ok(Err(error)) => (FailureKind::Other, error.to_string()),
-                Ok(Ok(stream)) => match timeout(TIMEOUT, self.exchange(stream, HeaderMap::new())).await {
+                Ok(Ok(stream)) => match timeout(TIMEOUT, self.exchange(stream, self.probe_headers())).await {
                     Ok(Ok(_)) => return Ok(()),
                     Ok(Err(error)) => (FailureKind::Other, error.to_string()),
                     Err(_) => (FailureKind::Late, "no response".into()),
                 },
             };
         Err(ProbeError { kind, text: format!("{}: {reason}", authority(&self.address, self.port)) })
+    }
+
+    fn probe_headers(&self) -> HeaderMap {
+        let mut headers = HeaderMap::new();
+        headers.insert("x-padding", HeaderValue::from_bytes(&[b'x'; PADDING]).expect("letters are a valid header"));
+        if self.path == RELAY_PATH {
+            headers.insert(header::UPGRADE, HeaderValue::from_static("DERP"));
+            headers.insert(header::CONNECTION, HeaderValue::from_static("Upgrade"));
+        }
+        headers
     }
 
     async fn exchange(&self, stream: TcpStream, headers: HeaderMap) -> io::Result<HeaderMap> {
@@ -146,10 +157,18 @@ impl Endpoint {
         request.headers_mut().extend(headers);
         let (head, _) = exchange(Box::new(stream), request).await.map_err(io::Error::other)?.0.into_parts();
         match head.status {
-            status if status.is_success() => Ok(head.headers),
+            StatusCode::SWITCHING_PROTOCOLS if self.path == RELAY_PATH => Ok(head.headers),
+            status if status.is_success() && self.path != RELAY_PATH => Ok(head.headers),
             status => Err(io::Error::other(format!("status {status}"))),
         }
     }
+}
+
+/// Returns a relay's addresses, or else its name. There is at least one.
+pub fn relay_hosts(relay: &Relay) -> Vec<String> {
+    let addresses = relay.ipv4.map(IpAddr::from).into_iter().chain(relay.ipv6.map(IpAddr::from));
+    let hosts: Vec<_> = addresses.map(|ip| ip.to_string()).collect();
+    if hosts.is_empty() { vec![unbracketed(&relay.host_name)] } else { hosts }
 }
 
 fn unbracketed(host: &str) -> String {

@@ -14,6 +14,7 @@
 //! |---|---|
 //! | A client port fails three consecutive probes from every other replica | The replica loses the virtual IP and is left out of the addresses that clients dial. The status is `DEGRADED`. |
 //! | A relay fails in the same way | The relay is removed from the relay map. The status is `DEGRADED`. |
+//! | A STUN port fails in the same way | The status shows a warning. The relay stays, because it still forwards packets. |
 //! | A replica accepts connections but responds late | It is probably busy, so it is withdrawn only after 15 probes. |
 //! | Two consecutive probes from any replica succeed | The client port or relay is restored. |
 //! | Every replica fails its probes, as behind NAT without hairpinning | The status shows a warning, and nothing is withdrawn. |
@@ -22,6 +23,7 @@ mod decision;
 pub(crate) mod endpoint;
 mod observer;
 mod outbound;
+mod stun;
 
 use endpoint::Endpoint;
 use observer::Observer;
@@ -52,6 +54,8 @@ struct Observation {
     is_silent: bool,
     client_port: Finding,
     relay: Finding,
+    #[serde(default)]
+    stun: Finding,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -96,7 +100,7 @@ fn recent_report(cluster: &Cluster, id: ReplicaId) -> Option<Report> {
     serde_json::from_slice(&json).ok()
 }
 
-/// Updates the withdrawals if this replica is the leader. Returns a warning if the probes are of no use.
+/// Updates the withdrawals if this replica is the leader. Returns a warning for failures that withdraw nothing.
 async fn withdraw_failing(cluster: &Cluster) -> Option<String> {
     let view = cluster.view();
     let own = view.withdrawal(cluster.id());
@@ -131,5 +135,5 @@ async fn withdraw_failing(cluster: &Cluster) -> Option<String> {
         }
     }
     // A single voter's failed probes only show that its learners are down.
-    decision::warning(&reports).filter(|_| reports.len() > 1)
+    decision::warning(&reports).or_else(|| decision::stun_warning(&reports)).filter(|_| reports.len() > 1)
 }

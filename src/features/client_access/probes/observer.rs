@@ -74,14 +74,21 @@ async fn probe_continuously(
     trusted_epoch: Arc<AtomicU64>,
     publish: watch::Sender<Observation>,
 ) {
-    let (mut client_port, mut relay) = (Streak::default(), Streak::default());
+    let (mut client_port, mut relay, mut stun) = (Streak::default(), Streak::default(), Streak::default());
     loop {
         let next = cluster.metronome().next(INTERVAL);
-        let outcomes = tokio::join!(probe_client_port(&cluster, id, &trusted_epoch), probe_relay(&cluster, id));
+        let outcomes = tokio::join!(
+            probe_client_port(&cluster, id, &trusted_epoch),
+            probe_relay(&cluster, id),
+            probe_stun(&cluster, id)
+        );
+        // A relay that is down explains a silent STUN port.
+        let is_relay_up = matches!(outcomes.1, Some(Ok(())));
         publish.send_replace(Observation {
             is_silent: false,
             client_port: client_port.add(outcomes.0),
             relay: relay.add(outcomes.1),
+            stun: stun.add(outcomes.2.filter(|_| is_relay_up)),
         });
         sleep_until(next).await;
     }
@@ -118,6 +125,11 @@ async fn probe_relay(cluster: &Cluster, id: ReplicaId) -> Outcome {
         Err(error) if !is_running && error.kind == FailureKind::Refused => None,
         result => Some(result),
     }
+}
+
+async fn probe_stun(cluster: &Cluster, id: ReplicaId) -> Outcome {
+    let relay = cluster.view().replica(id)?.relay.clone().filter(|relay| relay.stun_port != 0)?;
+    Some(super::stun::probe(&relay).await)
 }
 
 fn is_serving(cluster: &Cluster, id: ReplicaId) -> bool {
