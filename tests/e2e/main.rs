@@ -64,6 +64,7 @@ mod pings;
 mod policy;
 mod posture;
 mod probes;
+mod progress;
 mod quorum;
 mod recording;
 mod registrations;

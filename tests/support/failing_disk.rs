@@ -26,7 +26,9 @@ impl FailingDisk {
 
     /// Configures a command to preload the library.
     pub fn prepare(&self, command: &mut Command) {
-        command.env("LD_PRELOAD", &self.library);
+        let others = command.get_envs().find_map(|(name, value)| value.filter(|_| name == "LD_PRELOAD"));
+        let libraries = std::env::join_paths(others.into_iter().chain([self.library.as_os_str()]));
+        command.env("LD_PRELOAD", libraries.expect("the paths contain no colon"));
         command.env("FAILING_DISK", &self.data).env("FAILING_DISK_SWITCH", &self.switch);
     }
 

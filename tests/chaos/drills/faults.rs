@@ -22,6 +22,9 @@ pub enum Drill {
     BlockRelay,
     BlockClientPort,
     BlockProbes,
+    MtuBlackHole,
+    HangingSyncs,
+    OnlyPeerPort,
     FollowerClock,
     MajorityClock(i64),
     OldDisk,
@@ -32,7 +35,7 @@ pub enum Drill {
 
 /// Each drill's name and number of runs. With three runs, every client's home relay and control connection is hit.
 /// The last two drills change the configuration for good.
-pub const DRILLS: [(&str, Drill, u64); 18] = [
+pub const DRILLS: [(&str, Drill, u64); 21] = [
     ("a relay's process is killed", Drill::Kill, 3),
     ("a relay's process is stopped", Drill::Stop, 3),
     ("a relay's process hangs", Drill::Freeze, 3),
@@ -44,6 +47,9 @@ pub const DRILLS: [(&str, Drill, u64); 18] = [
     ("a relay's port is blocked", Drill::BlockRelay, 1),
     ("the virtual IP's port is blocked", Drill::BlockClientPort, 1),
     ("all probes are blocked", Drill::BlockProbes, 1),
+    ("a follower loses large packets", Drill::MtuBlackHole, 1),
+    ("a follower's syncs hang", Drill::HangingSyncs, 1),
+    ("the leader has only its peer port", Drill::OnlyPeerPort, 1),
     ("one clock is a year ahead", Drill::FollowerClock, 1),
     ("two clocks are two hours ahead", Drill::MajorityClock(2 * HOUR), 1),
     ("two clocks are a year ahead", Drill::MajorityClock(YEAR), 1),
@@ -86,6 +92,9 @@ impl Tailnet {
             }
             Drill::BlockClientPort => return self.block_client_port().await,
             Drill::BlockProbes => self.block_probes().await?,
+            Drill::MtuBlackHole => self.drop_large_packets().await?,
+            Drill::HangingSyncs => return self.hang_syncs(leader).await,
+            Drill::OnlyPeerPort => self.keep_only_peer_port(leader).await?,
             Drill::FollowerClock => {
                 cluster.set_clock(follower, YEAR);
                 // The clients receive a map with the follower's time.

@@ -2,6 +2,7 @@
 //! recovered, and is followed by a check of the cluster's verdict.
 
 mod faults;
+mod stalls;
 
 use crate::echo::INTERVAL;
 use crate::sandbox::Capabilities;
@@ -64,6 +65,7 @@ impl Tailnet {
         let settings = Settings {
             network: true,
             clocks: capabilities.clocks,
+            failing_disks: true,
             config: "node:\n  expiry: 90d\n".into(),
             ..Settings::default()
         };
@@ -119,8 +121,13 @@ impl Tailnet {
 
     /// Waits until all clients receive changes, so that one fault doesn't overlap with the next.
     async fn wait_until_connected(&self) {
+        self.deliver_change(1).await;
+    }
+
+    /// Renames a node through a replica, and waits until every client shows the name.
+    async fn deliver_change(&self, via: u64) {
         let name = format!("router-{}", rand::random::<u32>());
-        self.cluster.cli(1, &format!("nodes rename -i {} {name}", self.traffic.clients.len()));
+        self.cluster.cli(via, &format!("nodes rename -i {} {name}", self.traffic.clients.len()));
         for client in &self.traffic.clients {
             client.prints(&["status"], &name).await;
         }

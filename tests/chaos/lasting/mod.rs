@@ -32,13 +32,15 @@ enum Fault {
     CutOff,
     Frozen,
     Removed,
+    Waiting,
 }
 
-const FAULTS: [(&str, Fault); 4] = [
+const FAULTS: [(&str, Fault); 5] = [
     ("a host stays off", Fault::PowerLoss),
     ("a replica stays cut off", Fault::CutOff),
     ("a replica stays frozen", Fault::Frozen),
     ("a removed replica stays up", Fault::Removed),
+    ("a new replica waits in its place", Fault::Waiting),
 ];
 const SETUPS: [(&str, Access); 3] =
     [("virtual IP", Access::VirtualIp), ("DNS name", Access::DnsName), ("HAProxy", Access::HaProxy)];
@@ -132,7 +134,7 @@ async fn drill(fault: Fault, access: Access) -> [Duration; 4] {
     let join_gap = joins.into_iter().map(|join| join.join().unwrap()).max().unwrap_or_default();
     let [idle, monitor] = clients.gaps(start);
     let expected = match (fault, access) {
-        (Fault::PowerLoss | Fault::CutOff, _) => "DEGRADED: 2 of 3".into(),
+        (Fault::PowerLoss | Fault::CutOff | Fault::Waiting, _) => "DEGRADED: 2 of 3".into(),
         (Fault::Frozen, _) => "healthy: 3 of 3".into(),
         (Fault::Removed, Access::DnsName) => format!("No replica announces {}", address_of(host_of(victim))),
         (Fault::Removed, _) => "healthy: 2 of 2".into(),
@@ -147,6 +149,7 @@ fn inject(deployment: &mut Deployment, fault: Fault, victim: u64) -> Option<Join
         Fault::PowerLoss => deployment.power_off(victim),
         Fault::CutOff => deployment.lan.partition(victim),
         Fault::Removed => drop(deployment.lan.cli(victim % 3 + 1, &format!("cluster remove {victim} --force"))),
+        Fault::Waiting => deployment.lan.replace_with_waiting(victim),
         Fault::Frozen => deployment.lan.replica(victim).process().signal("STOP"),
     }
     (fault == Fault::Frozen).then(|| {

@@ -48,7 +48,11 @@ pub enum Behavior {
 
 impl Receiver {
     pub async fn start() -> Self {
-        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a port");
+        Self::start_at(std::net::Ipv4Addr::LOCALHOST).await
+    }
+
+    pub async fn start_at(address: std::net::Ipv4Addr) -> Self {
+        let listener = tokio::net::TcpListener::bind((address, 0)).await.expect("a port");
         let url = format!("http://{}", listener.local_addr().expect("an address"));
         let log = Arc::<Mutex<Log>>::default();
         let shared = log.clone();
