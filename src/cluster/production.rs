@@ -18,7 +18,9 @@ impl Cluster {
     pub fn is_production(&self) -> bool {
         let view = self.root_view();
         // A replica that has no data yet may be about to join a copy.
-        view.server_keys().is_some() && restoration::status(&view) == CopyStatus::Confirmed
+        view.server_keys().is_some()
+            && restoration::status(&view) == CopyStatus::Confirmed
+            && !self.replica.succession.is_superseded()
     }
 
     /// Waits until [`Cluster::is_production`] returns true.

@@ -1,9 +1,14 @@
 //! Keeps the address records of `server_url` equal to the healthy replicas (`cluster.manage_dns_records`).
+//!
+//! Every copy of a cluster has the provider's credentials, so the leader reads the name's owner record before each
+//! change. Providers have no conditional writes. If two copies write at once, both check again soon afterward, the
+//! older one steps aside, and the newer one repairs the records.
 
-use quorumscale_cluster::{Cluster, Concern};
+use quorumscale_cluster::{Cluster, Concern, succession};
 use quorumscale_config::{Config, LiveConfig};
 use quorumscale_dns::provider::{DnsProvider, ProviderError};
-use quorumscale_state::{LeaseHolder, ReplicaId};
+use quorumscale_dns::server_name::ServerName;
+use quorumscale_state::{LeaseHolder, ReplicaId, generation};
 use quorumscale_util::outbound::is_private;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -14,36 +19,70 @@ const INTERVAL: Duration = Duration::from_secs(2);
 /// How long a replica must be down to lose its record, so that a restart changes nothing.
 const GRACE: Duration = Duration::from_secs(15);
 const RETRY: Duration = Duration::from_secs(15);
-/// How often the records are written anyway, in case someone has changed them.
-const REFRESH: Duration = Duration::from_secs(60 * 60);
+/// How often the records are read anyway, in case someone has changed them. deSEC allows 2,000 requests per day.
+const REFRESH: Duration = Duration::from_secs(5 * 60);
 
 /// Runs until the future is dropped.
 pub async fn run(cluster: Cluster, config: LiveConfig) {
-    let part =
-        |it: &Config| (it.https.provider.clone().filter(|_| it.https.manages_records), it.server_url.host().to_owned());
     let cluster = &cluster;
-    quorumscale_settings::restart_on_change(config, part, |(provider, name)| async move {
+    quorumscale_settings::restart_on_change(config, managed_name, |(provider, name)| async move {
         cluster.report(Concern::DnsRecords, None);
         if let Some(provider) = provider {
-            maintain(cluster, &provider, &name).await;
+            succession::until_ready(cluster).await;
+            // An old replica must also step aside if it never becomes the leader.
+            let check_at_start = async {
+                while read_owner(cluster, &provider, &name).await.is_err() {
+                    tokio::time::sleep(RETRY).await;
+                }
+            };
+            tokio::join!(check_at_start, maintain(cluster, &provider, &name));
         }
     })
     .await;
 }
 
+/// Reads the owner record, if the records are managed.
+pub async fn check_owner(cluster: &Cluster, config: &Config) {
+    if let (Some(provider), name) = managed_name(config)
+        && let Err(error) = read_owner(cluster, &provider, &name).await
+    {
+        tracing::warn!("cannot read the owner of {name}: {error}");
+    }
+}
+
+fn managed_name(config: &Config) -> (Option<DnsProvider>, String) {
+    (config.https.provider.clone().filter(|_| config.https.manages_records), config.server_url.host().to_owned())
+}
+
+async fn read_owner(cluster: &Cluster, provider: &DnsProvider, name: &str) -> Result<(), ProviderError> {
+    honor_owner(cluster, &ServerName::find(provider, name).await?, name).await.map(drop)
+}
+
+/// Steps aside if a newer copy owns the name, and returns the owner records.
+async fn honor_owner(cluster: &Cluster, records: &ServerName, name: &str) -> Result<Vec<String>, ProviderError> {
+    let owners = records.owners().await?;
+    succession::honor_stored(cluster, &owners, &format!("the DNS name {name}"));
+    Ok(owners)
+}
+
 async fn maintain(cluster: &Cluster, provider: &DnsProvider, name: &str) {
-    let (mut last_seen, mut written, mut next) = (BTreeMap::new(), BTreeSet::new(), Instant::now());
+    let (mut last_seen, mut checked, mut next) = (BTreeMap::new(), None, Instant::now());
+    let mut publisher = Publisher { cluster, provider, name, records: None };
     loop {
         cluster.metronome().tick(INTERVAL).await;
         // Followers also check, so that a new leader knows which replicas have only just stopped.
         let addresses = healthy_addresses(cluster, &mut last_seen).await;
-        if !cluster.is_leader() {
+        // A failing join check may mean that the name points elsewhere.
+        let joins_fail = [Concern::JoinsFail, Concern::JoinsDegraded].map(|it| cluster.reported(it).is_some());
+        let inputs = Some((addresses.clone(), joins_fail));
+        if !cluster.is_leader() || !cluster.is_production() || generation::current(&cluster.view()).is_none() {
             cluster.report(Concern::DnsRecords, None);
             next = Instant::now();
-        } else if (addresses != written || next <= Instant::now()) && cluster.linearizable().await.is_ok() {
-            let problem = publish(cluster, provider, name, &addresses).await.err();
-            (written, next) = (addresses, Instant::now() + if problem.is_some() { RETRY } else { REFRESH });
-            cluster.report(Concern::DnsRecords, problem.map(|it| format!("cannot update the records of {name}: {it}")));
+        } else if (inputs != checked || next <= Instant::now()) && cluster.linearizable().await.is_ok() {
+            let result = publisher.publish(&addresses).await;
+            (checked, next) = (inputs, Instant::now() + if matches!(result, Ok(false)) { REFRESH } else { RETRY });
+            let problem = result.err().map(|it| format!("cannot update the records of {name}: {it}"));
+            cluster.report(Concern::DnsRecords, problem);
         }
     }
 }
@@ -77,31 +116,86 @@ enum PublishError {
     Provider(#[from] ProviderError),
 }
 
-async fn publish(
-    cluster: &Cluster,
-    provider: &DnsProvider,
-    name: &str,
-    addresses: &BTreeSet<IpAddr>,
-) -> Result<(), PublishError> {
-    let current = provider.addresses(name).await.ok_or(PublishError::NoResponse)?;
-    let own: Vec<_> = cluster.view().replicas().flat_map(|replica| replica.client_addresses.clone()).collect();
-    // The name may lead to a proxy, or to the cluster that this one is a copy of.
-    if let Some(other) = current.first().filter(|_| !current.iter().any(|ip| own.contains(ip))) {
-        return Err(PublishError::Foreign(*other));
+struct Publisher<'a> {
+    cluster: &'a Cluster,
+    provider: &'a DnsProvider,
+    name: &'a str,
+    /// Saves the search for the zone, until an attempt fails.
+    records: Option<ServerName>,
+}
+
+impl Publisher<'_> {
+    /// Returns true if a record had to be changed.
+    async fn publish(&mut self, healthy: &BTreeSet<IpAddr>) -> Result<bool, PublishError> {
+        let records = match self.records.take() {
+            Some(records) => records,
+            None => ServerName::find(self.provider, self.name).await?,
+        };
+        let has_changed = self.update(&records, healthy).await?;
+        self.records = Some(records);
+        Ok(has_changed)
     }
-    let is_public = current.iter().chain(&own).any(|ip| !is_private(*ip) && !ip.is_loopback());
-    let usable: Vec<_> = addresses.iter().filter(|ip| !(is_public && (is_private(**ip) || ip.is_loopback()))).collect();
+
+    async fn update(&self, records: &ServerName, healthy: &BTreeSet<IpAddr>) -> Result<bool, PublishError> {
+        let (cluster, name) = (self.cluster, self.name);
+        let current = records.addresses().await?;
+        // The owner is read last, so that a newer copy has the least time to appear before the writes.
+        let owners = honor_owner(cluster, records, name).await?;
+        if !cluster.is_production() {
+            return Ok(false);
+        }
+        let (record, mut has_changed) = (succession::stored_record(cluster), false);
+        if let Some(record) = record.clone().filter(|record| !owners.contains(record)) {
+            records.set_owner(record).await?;
+            has_changed = true;
+        }
+        let own: Vec<_> = cluster.view().replicas().flat_map(|replica| replica.client_addresses.clone()).collect();
+        let changes = changes(&current, &own, healthy)?;
+        // Only a confirmed copy may take the name from other addresses. They may be a proxy's, or another cluster's.
+        if record.is_none() && !changes.is_empty() {
+            // Unlike the API, the name servers resolve aliases.
+            let resolved = self.provider.addresses(name).await.ok_or(PublishError::NoResponse)?;
+            for found in [Vec::from_iter(current), resolved] {
+                if let Some(other) = found.first().filter(|_| !found.iter().any(|ip| own.contains(ip))) {
+                    return Err(PublishError::Foreign(*other));
+                }
+            }
+        }
+        for (kind, values) in &changes {
+            records.set_addresses(kind, values).await?;
+            tracing::info!(name, ?values, "updated the address records");
+        }
+        Ok(has_changed || !changes.is_empty())
+    }
+}
+
+/// A record type and its new values.
+type Change = (&'static str, Vec<String>);
+
+/// Returns the record sets that differ from the `healthy` addresses. `own` has the addresses of all replicas.
+fn changes(
+    current: &BTreeSet<IpAddr>,
+    own: &[IpAddr],
+    healthy: &BTreeSet<IpAddr>,
+) -> Result<Vec<Change>, PublishError> {
+    let is_public = |ip: &IpAddr| !is_private(*ip) && !ip.is_loopback();
+    let needs_public = current.iter().chain(own).any(is_public);
+    let usable: Vec<_> = healthy.iter().filter(|ip| !needs_public || is_public(ip)).collect();
     if usable.is_empty() {
         return Err(PublishError::NoAddress);
     }
+    let mut changes = Vec::new();
     for (kind, is_ipv4) in [("A", true), ("AAAA", false)] {
-        let values: Vec<_> = usable.iter().filter(|ip| ip.is_ipv4() == is_ipv4).map(ToString::to_string).collect();
-        let has_family = |all: &[IpAddr]| all.iter().any(|ip| ip.is_ipv4() == is_ipv4);
+        let is_of_family = |ip: &&IpAddr| ip.is_ipv4() == is_ipv4;
+        let mut wanted: Vec<_> = usable.iter().copied().filter(is_of_family).collect();
+        let existing: Vec<_> = current.iter().filter(is_of_family).collect();
         // Resolvers would cache an empty response, beyond the replica's return.
-        if !values.is_empty() || has_family(&current) && !has_family(&own) {
-            provider.replace(name, kind, &values).await?;
-            tracing::info!(name, ?values, "updated the address records");
+        if wanted.is_empty() {
+            wanted.extend(existing.iter().copied().filter(|ip| own.contains(ip)));
+        }
+        if wanted != existing {
+            changes.push((kind, wanted.iter().map(ToString::to_string).collect()));
         }
     }
-    Ok(())
+    Ok(changes)
 }

@@ -20,6 +20,7 @@ mod log;
 mod metrics_listener;
 mod name_server;
 mod own_certificate;
+mod ownership;
 mod placement;
 mod policy_file;
 mod predecessor;
@@ -230,6 +231,7 @@ async fn serve(mut config: Config) -> Result<(), StartError> {
     );
     spawn_cancellable(&stop, join_check::run(cluster.clone(), config.clone(), live.clone()));
     spawn_cancellable(&stop, dns_records::run(cluster.clone(), live.clone()));
+    spawn_cancellable(&stop, ownership::run(cluster.clone(), live.clone()));
     spawn_restarting(&stop, &cluster, "traffic sampling", move |it| sampler::run(it, history.clone()));
     let (grace, stopped) = (config.get(key::OFFLINE_GRACE), stop.clone());
     spawn_restarting(&stop, &cluster, "the leader's timers", move |it| leader_tasks::run(it, grace, stopped.clone()));

@@ -2,6 +2,7 @@
 
 mod archive;
 mod confirmation;
+mod generations;
 mod succession;
 
 use super::setup::{JOIN_TIMEOUT, Machines};

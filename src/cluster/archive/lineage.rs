@@ -6,10 +6,12 @@ use super::recovery::RecoveryError;
 use super::storage::{Storage, is_outage};
 use crate::backup::{Backup, BackupError, EncryptionKey};
 use quorumscale_state::Time;
+use quorumscale_state::generation::Generation;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// A replaced server steps aside within seconds. If a cluster kept writing for longer, its successor may be a rehearsal.
+/// A replaced server steps aside within seconds. If a cluster kept writing for longer, a successor without an owner
+/// record may be a rehearsal.
 const STILL_IN_USE: Duration = Duration::from_secs(120);
 /// The number of a cluster's files that are tried if they are damaged.
 const ATTEMPTS: usize = 3;
@@ -28,6 +30,8 @@ pub(super) struct History {
     pub times: Vec<Time>,
     /// The full IDs of the clusters that it was restored from.
     pub predecessors: Vec<String>,
+    /// The highest generation in the owner records of the cluster and its predecessors.
+    pub generation: u64,
     pub summary: String,
 }
 
@@ -38,11 +42,13 @@ impl History {
         id: &str,
         copies: &Copies,
         limit: Time,
+        owners: &[Generation],
     ) -> Result<Self, BackupError> {
         let mut history = Self {
             id: id.into(),
             times: copies.keys().copied().collect(),
             predecessors: Vec::new(),
+            generation: 0,
             summary: String::new(),
         };
         if let Some(FullCopy::Base(chain)) = copies.values().rfind(|copy| matches!(copy, FullCopy::Base(_))) {
@@ -70,10 +76,20 @@ impl History {
                 Err(error) => history.summary = error.to_string(),
             }
         }
+        let is_in_line = |it: &&Generation| it.cluster.starts_with(id) || history.predecessors.contains(&it.cluster);
+        history.generation = owners.iter().filter(is_in_line).map(|it| it.number).max().unwrap_or(0);
         Ok(history)
     }
 
+    /// Returns the ID of the cluster that all of its copies descend from, or the start of that ID.
+    fn original(&self) -> &str {
+        self.predecessors.first().unwrap_or(&self.id)
+    }
+
     fn replaces(&self, old: &Self) -> bool {
+        if self.generation != old.generation {
+            return self.generation > old.generation && self.original().starts_with(old.original());
+        }
         let since = old.times.iter().find(|time| Some(*time) > self.times.first());
         let has_outlasted = since.zip(old.times.last()).is_some_and(|(since, last)| last.since(*since) > STILL_IN_USE);
         self.predecessors.iter().any(|id| id.starts_with(&old.id)) && !has_outlasted

@@ -5,7 +5,8 @@
 //! writers never coordinate: after a restart, an election or damage, a new chain starts. Segments contain records
 //! rather than commands, so they don't depend on the Raft log, and an outage of any length needs only bounded memory.
 //!
-//! `writer` appends to a `chain` in `storage`, and `recovery` finds the best data for a restore.
+//! `writer` appends to a `chain` in `storage`, and `recovery` finds the best data for a restore. `owner` records
+//! which copy of a cluster owns the storage.
 //!
 //! # Rotation and verification
 //!
@@ -20,6 +21,7 @@
 
 mod chain;
 mod lineage;
+mod owner;
 mod progress;
 mod recovery;
 mod replay;
@@ -29,6 +31,7 @@ mod storage;
 mod tests;
 mod writer;
 
+pub use owner::{check_owners, keep_owner_records};
 pub(crate) use progress::Progress;
 pub use progress::{ArchiveStatus, flush, set_enabled, status};
 pub use recovery::{RecoveryError, recover};

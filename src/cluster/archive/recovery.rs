@@ -5,6 +5,7 @@ use super::lineage::{self, Copies, FullCopy, History};
 use super::replay::{Contents, Replay};
 use super::storage::Storage;
 use crate::backup::{Backup, BackupError, EncryptionKey, names};
+use crate::succession;
 use quorumscale_state::Time;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -127,12 +128,13 @@ async fn choose(
         return Ok(clusters.keys().next().cloned());
     }
     report("There are backups of several clusters. Checking which one has replaced the others ...");
+    let owners: Vec<_> = storage.owner_records().await?.iter().filter_map(|it| succession::parse_record(it)).collect();
     let mut histories = Vec::new();
     for (id, copies) in clusters {
-        histories.push(History::read(storage, key, id, copies, limit).await?);
+        histories.push(History::read(storage, key, id, copies, limit, &owners).await?);
     }
     let id = lineage::successor(&histories)?;
-    report(&format!("Using cluster {id}, which was restored from the others. To use another, add --cluster."));
+    report(&format!("Using cluster {id}, which has replaced the others. To use another, add --cluster."));
     Ok(Some(id.into()))
 }
 

@@ -1,7 +1,7 @@
 //! Reads and writes whole files in a directory or under a prefix in a bucket.
 
 use crate::backup::keeper::{on_disk, prepare};
-use crate::backup::{BackupError, space};
+use crate::backup::{BackupError, BackupSchedule, space};
 use bytes::Bytes;
 use quorumscale_s3::{S3Client, S3Target, S3Url};
 use std::io::Write;
@@ -26,10 +26,20 @@ impl Storage {
         Ok(Self::Bucket(Arc::new(location.client()?), location.url.clone()))
     }
 
+    /// Returns the destinations of a schedule. Scheduled backups report an invalid location.
+    pub(crate) fn of_schedule(schedule: &BackupSchedule) -> Vec<Self> {
+        let bucket = schedule.s3.as_ref().and_then(|location| Self::bucket(location).ok());
+        schedule.directory.clone().map(Self::Directory).into_iter().chain(bucket).collect()
+    }
+
     pub(super) fn changes(&self) -> Self {
+        self.subdirectory(CHANGES)
+    }
+
+    pub(super) fn subdirectory(&self, name: &str) -> Self {
         match self {
-            Self::Directory(path) => Self::Directory(path.join(CHANGES)),
-            Self::Bucket(client, url) => Self::Bucket(client.clone(), url.join(CHANGES)),
+            Self::Directory(path) => Self::Directory(path.join(name)),
+            Self::Bucket(client, url) => Self::Bucket(client.clone(), url.join(name)),
         }
     }
 

@@ -49,6 +49,7 @@ fn restore_follows_the_succession_of_clusters() {
         id: id.into(),
         times: minutes.iter().map(|minute| Time(minute * 60_000)).collect(),
         predecessors: from.chars().map(Into::into).collect(),
+        generation: 0,
         summary: String::new(),
     };
     for (case, old, third, expected) in [
@@ -63,5 +64,27 @@ fn restore_follows_the_succession_of_clusters() {
             .into_iter()
             .chain(third.map(|from| cluster("c", from, &[40])));
         assert_eq!(successor(&Vec::from_iter(all)).ok(), expected, "{case}");
+    }
+}
+
+#[test]
+fn restore_prefers_the_highest_generation_of_one_original() {
+    use super::lineage::{History, successor};
+    // The oldest cluster has written the newest files.
+    let cluster = |id: &str, from: &str, generation, last: i64| History {
+        id: id.into(),
+        times: vec![Time(0), Time(1), Time(last * 3_600_000)],
+        predecessors: from.chars().map(Into::into).collect(),
+        generation,
+        summary: String::new(),
+    };
+    for (case, from, generation, expected) in [
+        ("a newer sibling", "a", 6, Some("c")),
+        ("an older sibling", "a", 4, Some("b")),
+        ("an unconfirmed sibling", "a", 0, Some("b")),
+        ("a copy of an unrelated cluster", "x", 6, None),
+    ] {
+        let all = [cluster("a", "", 0, 9), cluster("b", "a", 5, 2), cluster("c", from, generation, 1)];
+        assert_eq!(successor(&all).ok(), expected, "{case}");
     }
 }

@@ -91,9 +91,7 @@ impl Archiver {
                     if schedule.uses_cluster_secret() {
                         sleep(START_DELAY.saturating_sub(started.elapsed())).await;
                     }
-                    // Scheduled backups report an invalid location.
-                    let bucket = schedule.s3.as_ref().and_then(|location| Storage::bucket(location).ok());
-                    let storages = schedule.directory.clone().map(Storage::Directory).into_iter().chain(bucket);
+                    let storages = Storage::of_schedule(schedule).into_iter();
                     futures::future::join_all(
                         storages.map(|storage| Writer { archiver: &self, schedule, storage }.run()),
                     )
@@ -148,7 +146,8 @@ impl Writer<'_> {
     }
 
     fn is_responsible(&self) -> bool {
-        !self.archiver.quorum.is_removed() && (!self.is_bucket() || self.archiver.node.is_leader())
+        let has_left = self.archiver.quorum.is_removed() || self.archiver.source.succession.is_superseded();
+        !has_left && (!self.is_bucket() || self.archiver.node.is_leader())
     }
 
     fn update(&self, change: impl FnOnce(&mut Destination)) {
@@ -183,6 +182,7 @@ impl Writer<'_> {
 
     /// Writes one chain, and returns when the next one should start.
     async fn write_chain(&self) -> Result<(), BackupError> {
+        self.storage.check_owner(&self.archiver.source.succession).await;
         let (key, started) = (self.schedule.key.load()?, self.archiver.source.now());
         let (view, manifest) = self.archiver.source.current().await?;
         let start = Position { index: view.index(), time: started.max(view.clock()) };

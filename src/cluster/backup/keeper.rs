@@ -5,6 +5,7 @@ use super::directory::{BackupDirectory, SavedBackup};
 use super::names::{BackupNames, CLUSTER_DIGITS};
 use super::serve::BackupSource;
 use super::{BackupError, BackupSchedule, BackupWriter, EncryptionKey, archive, space};
+use crate::archive::Storage;
 use crate::blocking::blocking;
 use crate::health::disk_space::{free, size};
 use quorumscale_state::Time;
@@ -84,6 +85,9 @@ impl Keeper {
 
     /// Saves a backup to each destination. A failure of one does not affect the other.
     pub async fn save(&mut self) {
+        for storage in Storage::of_schedule(&self.schedule) {
+            storage.check_owner(&self.source.succession).await;
+        }
         let now = self.source.now();
         // Retries during an outage of the bucket must not rotate the older files out of the directory.
         let is_recent = |newest: &SavedBackup| now < newest.time + self.schedule.interval / 10 * 9;

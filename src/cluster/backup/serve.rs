@@ -8,6 +8,7 @@ use crate::keys::Keyring;
 use crate::keys::store::KeyStore;
 use crate::raft::node::RaftNode;
 use crate::read::Reader;
+use crate::succession::Succession;
 use bytes::Bytes;
 use quorumscale_state::restoration::{self, CopyStatus};
 use quorumscale_state::{ReplicaId, State, Time};
@@ -62,11 +63,24 @@ pub struct BackupSource {
     clocks: Arc<PeerClocks>,
     keys: Arc<KeyStore>,
     reader: Arc<Reader>,
+    pub(crate) succession: Arc<Succession>,
 }
 
 impl BackupSource {
-    pub fn new(node: &Arc<RaftNode>, clocks: &Arc<PeerClocks>, keys: &Arc<KeyStore>, reader: &Arc<Reader>) -> Self {
-        Self { node: node.clone(), clocks: clocks.clone(), keys: keys.clone(), reader: reader.clone() }
+    pub fn new(
+        node: &Arc<RaftNode>,
+        clocks: &Arc<PeerClocks>,
+        keys: &Arc<KeyStore>,
+        reader: &Arc<Reader>,
+        succession: &Arc<Succession>,
+    ) -> Self {
+        Self {
+            node: node.clone(),
+            clocks: clocks.clone(),
+            keys: keys.clone(),
+            reader: reader.clone(),
+            succession: succession.clone(),
+        }
     }
 
     /// Returns false for a restored or recovered cluster that is not confirmed as production.
@@ -81,6 +95,10 @@ impl BackupSource {
 
     /// Returns a view with every write that was acknowledged before the call, and its manifest.
     pub(crate) async fn current(&self) -> Result<(Arc<State>, Manifest), BackupError> {
+        // A pod that has stepped aside still has a quorum.
+        if self.succession.is_superseded() {
+            return Err(crate::Unavailable::Removed(self.node.id()).into());
+        }
         let view = self.reader.linearizable().await?;
         let keyring = self.keys.keyring().ok_or(BackupError::NotReady)?;
         let manifest =

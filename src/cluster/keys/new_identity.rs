@@ -4,7 +4,7 @@
 use crate::keys::secret::Secret;
 use crate::keys::{Keyring, KeysError};
 use quorumscale_state::restoration::CopyStatus;
-use quorumscale_state::{Row, ServerKeys, State};
+use quorumscale_state::{Row, ServerKeys, State, generation};
 
 /// Why the state can't be given a new cluster ID.
 #[derive(Debug, thiserror::Error)]
@@ -38,9 +38,10 @@ pub fn renew(
         "ingress_reports",
         "withdrawals",
         "copy_status",
+        "generation",
     ];
     let stays = |row: &Row| !about_members.contains(&Row::kind(&row.key));
-    let rows = state.rows().filter(stays).chain(status.row()).map(|row| {
+    let rows = state.rows().filter(stays).chain(status.row()).chain([generation::pending_row(state)]).map(|row| {
         let value = match Row::kind(&row.key) {
             "server_keys" => keys.clone(),
             _ => row.value.unwrap_or_default(),

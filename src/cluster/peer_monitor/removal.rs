@@ -56,15 +56,14 @@ pub fn set_removed(node: &RaftNode, quorum: &Quorum) {
     }
 }
 
-/// Like [`set_removed`], for a replica whose whole cluster was replaced.
-pub fn set_replaced(node: &RaftNode, quorum: &Quorum) {
+/// Like [`set_removed`], for a replica whose whole cluster was replaced by the new owner of `resource`.
+pub fn set_replaced(node: &RaftNode, quorum: &Quorum, resource: &str) {
     let marker = removal_marker(&node.options().data_dir);
     let notice = format!(
-        "{REPLACED} the clients' address, so replica {} no longer serves clients. Its data may be newer than the \
-         backup: save it with \"backup save FILE --stale\", then stop this replica. To return to this \
-         cluster instead, stop the restored one, delete {} on each replica, and restart them",
-        node.id(),
-        marker.display()
+        "{REPLACED} {resource}, so replica {} no longer serves clients. Its data may be newer than the backup: save \
+         it with \"backup save FILE --stale\", then stop this replica. To return to this data instead, restore that \
+         file with --production",
+        node.id()
     );
     // `set_removed` writes the file again, and reports a failure.
     let _ = std::fs::write(marker, notice);

@@ -51,6 +51,7 @@ use crate::status::local::LocalStatus;
 use crate::status::notes::Notes;
 use crate::status::report::StatusReporter;
 use crate::store::{RecordChecker, SnapshotReceiver, Store};
+use crate::succession::Succession;
 use crate::write::Writer;
 use crate::write::release_gate::ReleaseGate;
 use openraft::ServerState;
@@ -99,6 +100,7 @@ pub struct Replica {
     pub verifier: Arc<Verifier>,
     pub scrubber: Arc<Scrubber>,
 
+    pub succession: Arc<Succession>,
     pub backup_source: Arc<BackupSource>,
     pub backups: Arc<ScheduledBackups>,
 
@@ -142,7 +144,8 @@ impl Replica {
         let writer = Arc::new(Writer::new(&node, &quorum, &clocks, &health, &release_gate));
         let reader = Arc::new(Reader::new(&node, &quorum));
 
-        let backup_source = Arc::new(BackupSource::new(&node, &clocks, &keys, &reader));
+        let succession = Arc::new(Succession::new(&node, &quorum, &keys, &notes));
+        let backup_source = Arc::new(BackupSource::new(&node, &clocks, &keys, &reader, &succession));
         let backups = Arc::new(ScheduledBackups::new(&backup_source, &notes));
         let local_status = Arc::new(LocalStatus::new(&node, &clocks, &keys, &health, &history, &notes, &backups));
         let prober = Arc::new(Prober::new(&node, &clocks, &local_status));
@@ -196,6 +199,7 @@ impl Replica {
             local_status,
             prober,
             integrity,
+            succession,
             backup_source,
             backups,
             history,

@@ -27,7 +27,7 @@ fn encryption_key() -> EncryptionKey {
 fn hashes(contents: &backup::Contents) -> Vec<(String, String)> {
     let own = ["clock", "server_keys", "replicas", "incarnations", "outcomes", "sessions"];
     let changed_by_restore =
-        ["counters", "requests", "audit", "audit_details", "clock_history", "restoration", "copy_status"];
+        ["counters", "requests", "audit", "audit_details", "clock_history", "restoration", "copy_status", "generation"];
     let kinds =
         contents.kinds.iter().filter(|kind| !own.iter().chain(&changed_by_restore).any(|name| *name == kind.name));
     kinds.map(|kind| (kind.name.clone(), kind.hash.clone())).collect()

@@ -50,9 +50,10 @@ pub(super) async fn get(
         return (StatusCode::SERVICE_UNAVAILABLE, [(header::RETRY_AFTER, "1")], text).into_response();
     };
     let claims = succession::claims(&shared.cluster, Carrier::Response).map(|claims| [(succession::HEADER, claims)]);
+    let identity = succession::identity(&shared.cluster).map(|identity| [(succession::IDENTITY_HEADER, identity)]);
     let keys = Json(ServerPublicKeys {
         legacy_public_key: keys.legacy_public.to_string(),
         public_key: keys.noise_public.to_string(),
     });
-    (claims, keys).into_response()
+    (claims, identity, keys).into_response()
 }

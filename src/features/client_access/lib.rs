@@ -41,6 +41,7 @@ pub use host::check_virtual_ip;
 pub use probes::endpoint::PROBE_TLS;
 pub use probes::reachable_replicas;
 pub use resolver::lookup;
+pub use successor::exchange_claims;
 
 use quorumscale_cluster::Cluster;
 use quorumscale_config::{Config, LiveConfig};

@@ -1,4 +1,4 @@
-//! Changes records through the APIs of DNS providers.
+//! Reads and changes records through the APIs of DNS providers.
 //!
 //! The `dns-update` crate covers most of these, but brings its own HTTP client and a C library for TLS.
 
@@ -66,7 +66,7 @@ pub struct RecordSet<'a> {
     pub name: &'a str,
     /// `TXT`, `A` or `AAAA`.
     pub kind: &'static str,
-    /// Addresses or ACME digests, neither of which needs escaping.
+    /// Addresses, ACME digests or owner records, none of which needs escaping.
     pub values: &'a [String],
 }
 
@@ -139,6 +139,21 @@ impl Api {
             Account::AcmeDns(_) => Some(String::new()),
         };
         Ok(id.map(|id| Zone { name: name.into(), id, ttl }))
+    }
+
+    /// Returns the values of a name's records of one type. acme-dns cannot be read, and has none.
+    pub async fn read(&self, zone: &Zone, name: &str, kind: &'static str) -> Result<Vec<String>, ApiError> {
+        let set = &RecordSet { name, kind, values: &[] };
+        let contents = match &self.account {
+            Account::Cloudflare { .. } => single_records::Collection::cloudflare(self, zone).values(set).await?,
+            Account::DigitalOcean(_) => single_records::Collection::digital_ocean(self, zone).values(set).await?,
+            Account::Route53 { .. } => route53::read(self, zone, set).await?,
+            Account::Hetzner(_) => record_sets::read_hetzner(self, zone, set).await?,
+            Account::Desec(_) => record_sets::read_desec(self, zone, set).await?,
+            Account::PowerDns { server, .. } => record_sets::read_power_dns(self, server, zone, set).await?,
+            Account::AcmeDns(_) => Vec::new(),
+        };
+        Ok(contents.iter().map(|content| content.trim_matches('"').to_owned()).collect())
     }
 
     /// Replaces a record set, or deletes it if it has no values. The set is never empty in between.

@@ -15,12 +15,9 @@ pub async fn zone_id(api: &Api, name: &str) -> Result<Option<String>, ApiError> 
 pub async fn replace(api: &Api, zone: &Zone, set: &RecordSet<'_>) -> Result<(), ApiError> {
     let (path, RecordSet { name, kind, values }) = (format!("/2013-04-01/hostedzone/{}/rrset", zone.id), set);
     let (action, content) = if values.is_empty() {
-        // A deletion has to repeat the current records. The list begins at the name, or at the next one that exists.
-        let xml = api.call("GET", &format!("{path}?maxitems=1&name={name}&type={kind}"), String::new()).await?;
-        let current = elements(&xml, "ResourceRecordSet")
-            .find(|it| has(it, "Name", &format!("{name}.")) && has(it, "Type", kind));
-        let Some(current) = current else { return Ok(()) };
-        ("DELETE", current.to_owned())
+        // A deletion has to repeat the current records.
+        let Some(current) = current(api, zone, set).await? else { return Ok(()) };
+        ("DELETE", current)
     } else {
         let records: String =
             set.contents().map(|it| format!("<ResourceRecord><Value>{it}</Value></ResourceRecord>")).collect();
@@ -38,6 +35,22 @@ pub async fn replace(api: &Api, zone: &Zone, set: &RecordSet<'_>) -> Result<(), 
          </Changes></ChangeBatch></ChangeResourceRecordSetsRequest>"
     );
     api.call("POST", &path, body).await.map(drop)
+}
+
+pub async fn read(api: &Api, zone: &Zone, set: &RecordSet<'_>) -> Result<Vec<String>, ApiError> {
+    let xml = current(api, zone, set).await?.unwrap_or_default();
+    Ok(elements(&xml, "Value").map(|value| value.replace("&quot;", "\"")).collect())
+}
+
+/// Returns the XML of a record set, if it exists.
+async fn current(api: &Api, zone: &Zone, set: &RecordSet<'_>) -> Result<Option<String>, ApiError> {
+    let (name, kind) = (set.name, set.kind);
+    let path = format!("/2013-04-01/hostedzone/{}/rrset?maxitems=1&name={name}&type={kind}", zone.id);
+    // The list begins at the name, or at the next one that exists.
+    let xml = api.call("GET", &path, String::new()).await?;
+    let found =
+        elements(&xml, "ResourceRecordSet").find(|it| has(it, "Name", &format!("{name}.")) && has(it, "Type", kind));
+    Ok(found.map(String::from))
 }
 
 pub fn elements<'x>(xml: &'x str, name: &str) -> impl Iterator<Item = &'x str> + use<'x> {

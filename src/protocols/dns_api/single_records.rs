@@ -6,19 +6,15 @@ use serde_json::{Value, json};
 pub async fn cloudflare(api: &Api, zone: &Zone, set: &RecordSet<'_>) -> Result<(), ApiError> {
     // Cloudflare's proxy doesn't pass the control protocol.
     let new = |value: &str| json!({"type": set.kind, "name": set.name, "content": set.content(value), "ttl": zone.ttl, "proxied": false});
-    Collection { api, path: format!("/zones/{}/dns_records", zone.id), list: "result", value: "content" }
-        .replace(set, &new)
-        .await
+    Collection::cloudflare(api, zone).replace(set, &new).await
 }
 
 pub async fn digital_ocean(api: &Api, zone: &Zone, set: &RecordSet<'_>) -> Result<(), ApiError> {
     let new = |value: &str| json!({"type": set.kind, "name": set.relative_name(zone).unwrap_or("@"), "data": value, "ttl": zone.ttl});
-    Collection { api, path: format!("/domains/{}/records", zone.id), list: "domain_records", value: "data" }
-        .replace(set, &new)
-        .await
+    Collection::digital_ocean(api, zone).replace(set, &new).await
 }
 
-struct Collection<'a> {
+pub struct Collection<'a> {
     api: &'a Api,
     path: String,
     /// The fields that have the records, and a record's value.
@@ -26,7 +22,19 @@ struct Collection<'a> {
     value: &'static str,
 }
 
-impl Collection<'_> {
+impl<'a> Collection<'a> {
+    pub fn cloudflare(api: &'a Api, zone: &Zone) -> Self {
+        Self { api, path: format!("/zones/{}/dns_records", zone.id), list: "result", value: "content" }
+    }
+
+    pub fn digital_ocean(api: &'a Api, zone: &Zone) -> Self {
+        Self { api, path: format!("/domains/{}/records", zone.id), list: "domain_records", value: "data" }
+    }
+
+    pub async fn values(&self, set: &RecordSet<'_>) -> Result<Vec<String>, ApiError> {
+        Ok(self.records(set).await?.into_iter().map(|(_, value)| value).collect())
+    }
+
     async fn replace(&self, set: &RecordSet<'_>, new: &(dyn Fn(&str) -> Value + Sync)) -> Result<(), ApiError> {
         let has = |records: &[(String, String)], wanted: &String| records.iter().any(|(_, value)| value == wanted);
         let existing = self.records(set).await?;

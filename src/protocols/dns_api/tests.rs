@@ -3,8 +3,10 @@
 use super::*;
 use std::sync::{Arc, Mutex};
 
-/// Sets and deletes a challenge. Each line of `script` has a request, a part of its body, and the response.
-async fn play(account: Account, credential: &'static str, script: &'static str) -> Result<(), ApiError> {
+type Script = Arc<Mutex<std::str::Lines<'static>>>;
+
+/// Starts a provider. Each line of `script` has a request, a part of its body, and the response.
+async fn serve(account: Account, credential: &'static str, script: &'static str) -> (Api, Script) {
     let lines = Arc::new(Mutex::new(script.trim().lines()));
     let expected = lines.clone();
     let respond = async move |head: http::request::Parts, body: String| {
@@ -22,6 +24,12 @@ async fn play(account: Account, credential: &'static str, script: &'static str) 
         axum::serve(listener, axum::Router::new().fallback(move |head, body| async move { respond(head, body).await }))
             .into_future(),
     );
+    (api, lines)
+}
+
+/// Sets and deletes a challenge.
+async fn play(account: Account, credential: &'static str, script: &'static str) -> Result<(), ApiError> {
+    let (api, lines) = serve(account, credential, script).await;
     let zone = api.zone_of("a.b.com").await?;
     for values in [&["new".to_owned()][..], &[]] {
         api.replace(&zone, &RecordSet { name: "_acme-challenge.a.b.com", kind: "TXT", values }).await?;
@@ -92,6 +100,41 @@ async fn route53_skips_private_zones_and_deletes_the_current_records() {
         GET /2013-04-01/hostedzone/Z/rrset?maxitems=1&name=_acme-challenge.a.b.com&type=TXT || 200 | <ResourceRecordSet><Name>_acme-challenge.a.b.com.</Name><Type>TXT</Type></ResourceRecordSet>
         POST /2013-04-01/hostedzone/Z/rrset | DELETE</Action><ResourceRecordSet><Name>_acme-challenge.a.b.com. | 200 |"#;
     play(Account::Route53 { key_id: "AKID".into(), secret: token() }, "Credential=AKID/", script).await.unwrap();
+}
+
+#[tokio::test]
+async fn every_provider_reads_a_record_set_and_a_missing_one() {
+    let cloudflare = r#"
+        GET /zones/z/dns_records?type=TXT&name=a.b.com&per_page=200 || 200 | {"result": [{"id": "r", "content": "\"x\""}]}
+        GET /zones/z/dns_records?type=A&name=a.b.com&per_page=200 || 200 | {"result": []}"#;
+    let digital_ocean = r#"
+        GET /domains/z/records?type=TXT&name=a.b.com&per_page=200 || 200 | {"domain_records": [{"id": 7, "data": "x"}]}
+        GET /domains/z/records?type=A&name=a.b.com&per_page=200 || 200 | {"domain_records": []}"#;
+    let hetzner = r#"
+        GET /zones/z/rrsets/a/TXT || 200 | {"rrset": {"records": [{"value": "\"x\""}]}}
+        GET /zones/z/rrsets/a/A || 404 |"#;
+    let desec = r#"
+        GET /domains/z/rrsets/a/TXT/ || 200 | {"records": ["\"x\""]}
+        GET /domains/z/rrsets/a/A/ || 404 |"#;
+    let route53 = r#"
+        GET /2013-04-01/hostedzone/z/rrset?maxitems=1&name=a.b.com&type=TXT || 200 | <ResourceRecordSet><Name>a.b.com.</Name><Type>TXT</Type><Value>&quot;x&quot;</Value></ResourceRecordSet>
+        GET /2013-04-01/hostedzone/z/rrset?maxitems=1&name=a.b.com&type=A || 200 | <ResourceRecordSet><Name>c.b.com.</Name><Type>A</Type><Value>192.0.2.1</Value></ResourceRecordSet>"#;
+    let power_dns = r#"
+        GET /api/v1/servers/s/zones/z?rrset_name=a.b.com.&rrset_type=TXT || 200 | {"rrsets": [{"name": "a.b.com.", "type": "TXT", "records": [{"content": "\"x\""}, {"content": "y", "disabled": true}]}]}
+        GET /api/v1/servers/s/zones/z?rrset_name=a.b.com.&rrset_type=A || 200 | {"rrsets": [{"name": "c.b.com.", "type": "A", "records": [{"content": "192.0.2.1"}]}]}"#;
+    let zone = Zone { name: "b.com".into(), id: "z".into(), ttl: TTL };
+    for (account, script) in [
+        (Account::Cloudflare { token: token(), zone_token: None }, cloudflare),
+        (Account::DigitalOcean(token()), digital_ocean),
+        (Account::Hetzner(token()), hetzner),
+        (Account::Desec(token()), desec),
+        (Account::Route53 { key_id: "AKID".into(), secret: token() }, route53),
+        (Account::PowerDns { token: token(), server: "s".into() }, power_dns),
+    ] {
+        let (api, _) = serve(account, "", script).await;
+        assert_eq!(api.read(&zone, "a.b.com", "TXT").await.unwrap(), ["x"], "{script}");
+        assert!(api.read(&zone, "a.b.com", "A").await.unwrap().is_empty(), "{script}");
+    }
 }
 
 #[test]

@@ -6,6 +6,7 @@ use http_body_util::{BodyExt, Limited};
 use hyper::body::Incoming;
 use hyper_util::rt::TokioIo;
 use quorumscale_client_access::PROBE_TLS;
+use quorumscale_cluster::succession::IDENTITY_HEADER;
 use quorumscale_config::ServerUrl;
 use quorumscale_control::Initiator;
 use quorumscale_state::Time;
@@ -45,6 +46,9 @@ pub enum Failure {
     /// This cluster did not respond. From outside of a NAT, it still might.
     #[error("{0}")]
     Unreachable(String),
+    /// A cluster with the same server key responded, so clients accept it.
+    #[error("another copy of this cluster responds there")]
+    OtherCopy,
     #[error("the certificate {0}")]
     Certificate(String),
     #[error("a proxy returned {0}")]
@@ -60,6 +64,8 @@ pub struct Attempt<'a> {
     pub address: SocketAddr,
     pub uses_tls: bool,
     pub server_key: MachineKey,
+    /// This cluster's value of [`IDENTITY_HEADER`].
+    pub identity: &'a str,
 }
 
 struct Reply {
@@ -93,7 +99,11 @@ impl Attempt<'_> {
         }
         let body = Limited::new(body, MAX_KEY_RESPONSE).collect().await.unwrap_or_default().to_bytes();
         let keys: serde_json::Value = serde_json::from_slice(&body).unwrap_or_default();
+        // The previous release doesn't send the header.
+        let is_other_copy =
+            head.headers.get(IDENTITY_HEADER).is_some_and(|it| it.as_bytes() != self.identity.as_bytes());
         match keys["publicKey"].as_str() == Some(&self.server_key.to_string()) {
+            true if is_other_copy => Err(Failure::OtherCopy),
             true => Ok(reply.certificates),
             false => Err(unreachable("another server responds there")),
         }

@@ -9,7 +9,7 @@ mod verdict;
 use attempt::{Attempt, Failure, Trust};
 use futures::future::join_all;
 use quorumscale_cluster::calls::Call;
-use quorumscale_cluster::{Cluster, Concern};
+use quorumscale_cluster::{Cluster, Concern, succession};
 use quorumscale_config::{Config, LiveConfig, ServerUrl};
 use quorumscale_state::restoration::CopyStatus;
 use serde::{Deserialize, Serialize};
@@ -104,7 +104,9 @@ impl JoinCheck {
     async fn round(&self) -> Option<Round> {
         let server_key =
             self.cluster.view().server_keys().filter(|_| self.cluster.unready_reason().is_none())?.noise_public;
-        let attempt = |address, uses_tls| Attempt { url: &self.url, address, uses_tls, server_key }.run();
+        let identity = succession::identity(&self.cluster)?;
+        let attempt =
+            |address, uses_tls| Attempt { url: &self.url, address, uses_tls, server_key, identity: &identity }.run();
         let resolved = match self.url.ip() {
             Some(ip) => [ip].into(),
             None => quorumscale_client_access::lookup(self.url.host().into()).await.unwrap_or_default(),

@@ -93,6 +93,7 @@ const CHECK_PATH: &str = "Check the DNS records, the firewall, and that the repl
 fn remedy(failure: &Failure) -> &'static str {
     match failure {
         Failure::NoRoute | Failure::Unreachable(_) => CHECK_PATH,
+        Failure::OtherCopy => "Stop that server, and point the DNS name or load balancer at this cluster's replicas",
         Failure::Certificate(_) => "Renew or replace the certificate",
         Failure::Gateway(_) => "Point the proxy at the replicas' listen_addr",
         Failure::NotReady => "Run \"cluster status\" on that replica",
@@ -130,6 +131,8 @@ mod tests {
             (vec![Err(Failure::Upgrade("400".into()))], false, Concern::JoinsFail, "A proxy must"),
             (vec![down.clone()], true, Concern::JoinsFail, "replica 1 at 192.0.2.1: refused"),
             (vec![Err(Failure::Gateway(http::StatusCode::BAD_GATEWAY))], false, Concern::JoinsFail, "returned 502"),
+            (vec![Err(Failure::OtherCopy)], false, Concern::JoinsFail, "another copy of this cluster"),
+            (vec![PASSES, Err(Failure::OtherCopy)], true, Concern::JoinsDegraded, "Stop that server"),
             (vec![], true, Concern::JoinsFail, "does not resolve"),
             (vec![down.clone()], false, Concern::JoinsUnverified, "hairpinning"),
             (vec![Ok(Trust::UnknownIssuer)], true, Concern::JoinsUnverified, "SSL_CERT_FILE"),

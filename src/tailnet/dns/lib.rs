@@ -20,6 +20,7 @@ mod nameserver;
 pub mod overrides;
 pub mod provider;
 mod reverse;
+pub mod server_name;
 mod unasked_records;
 pub mod update;
 

@@ -3,7 +3,7 @@
 use crate::lookup;
 use crate::update::{UpdateError, UpdateServer};
 pub use quorumscale_dns_api::{Account, Api, Registration, Secret};
-use quorumscale_dns_api::{ApiError, RecordSet};
+use quorumscale_dns_api::{ApiError, RecordSet, Zone};
 use std::net::SocketAddr;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
@@ -61,11 +61,15 @@ impl DnsProvider {
         match &self.backend {
             Backend::Updates(server) => Ok(server.replace_texts(name, values).await?),
             Backend::Api(api) => {
-                let known = self.zone.as_deref().filter(|zone| name.ends_with(&format!(".{zone}")));
-                let zone = api.zone_of(known.unwrap_or(name.trim_start_matches("_acme-challenge."))).await?;
+                let zone = self.zone_of(api, name).await?;
                 Ok(api.replace(&zone, &RecordSet { name, kind, values }).await?)
             }
         }
+    }
+
+    pub(crate) async fn zone_of(&self, api: &Api, name: &str) -> Result<Zone, ApiError> {
+        let known = self.zone.as_deref().filter(|zone| name.ends_with(&format!(".{zone}")));
+        api.zone_of(known.unwrap_or(name.trim_start_matches("_acme-challenge."))).await
     }
 
     /// Returns the current addresses of a name, or `None` if no name server responds.

@@ -36,6 +36,7 @@ mod credential;
 mod dns;
 mod funnel;
 pub mod funnel_domains;
+pub mod generation;
 mod id;
 mod id_token;
 mod import;

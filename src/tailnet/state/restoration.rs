@@ -10,16 +10,15 @@
 //! - **New IDs and addresses skip ahead** by at least 100,000, so that a new node doesn't get those of a lost one. In a
 //!   smaller range or `ipPool`, allocation continues in the middle of the longest run of free addresses. Addresses that
 //!   were assigned manually or at random are not known, so reserve any that matter.
-//! - **Old replicas step aside** when the confirmed cluster responds at their virtual IP or server URL, or reaches them at
-//!   that virtual IP. They keep their data, and `cluster status` on them shows the next step. Pods of a StatefulSet
-//!   don't do this, so stop them yourself.
+//! - **Old replicas step aside** when they find a newer [`generation`]. They keep their data, and `cluster status` on
+//!   them shows the next step. Pods of a StatefulSet only stop acting on other systems, so stop them yourself.
 
 use crate::apply::{Edited, Transaction};
 use crate::node::addresses::to_bits;
 use crate::table::{self, CopyStatusTable, Nodes, RestorationTable, StrandedClients};
 use crate::{
     ClientAccessEdit, Command, Conflict, Done, Node, Origin, Outcome, PREVIOUS_FORMAT, Proposal, Refused, ReplicaId,
-    RequestId, Row, State, Time, audit, login_source, tailnets, trash,
+    RequestId, Row, State, Time, audit, generation, login_source, tailnets, trash,
 };
 use ipnet::{IpNet, Ipv4Net};
 use quorumscale_tailcfg::MachineKey;
@@ -77,7 +76,7 @@ pub struct Restoration {
     /// The time of the last command in the backup.
     pub data_time: Time,
     pub replica: ReplicaId,
-    /// Whether the restored cluster has held the virtual IP. Only the previous release reads this.
+    /// Whether the restored cluster has held the virtual IP. This only matters for a restore by the previous release.
     pub has_served: bool,
 }
 
@@ -102,6 +101,12 @@ pub enum RestorationEdit {
     /// Confirms the cluster as production. Write this only to an unconfirmed cluster. The previous release cannot load
     /// the state of one, so the command doesn't have to wait for an upgrade to finish.
     Confirm,
+    /// Assigns the [`generation`]. Like [`Self::Confirm`], this is only written to a state that the previous release
+    /// cannot load.
+    AssignGeneration {
+        /// The highest number in the owner records of the other copies.
+        highest_seen: u64,
+    },
 }
 
 impl Restoration {
@@ -159,6 +164,10 @@ impl RestorationEdit {
                         StrandedClient { hostname, os, ..client.clone() },
                     );
                 }
+                Ok(Edited::UNAUDITED)
+            }
+            Self::AssignGeneration { highest_seen } => {
+                generation::assign(txn, *highest_seen);
                 Ok(Edited::UNAUDITED)
             }
             Self::Confirm => match status(txn) {

@@ -95,6 +95,7 @@ pub(super) fn proposals(state: &State) -> Vec<Proposal> {
         feature(Command::Trash(TrashEdit::Restore(vec!["renamed-by-key".into()]))),
         feature(Command::Trash(TrashEdit::SetLimits(TrashLimits { retention: DAY, max_bytes: 1 << 20 }))),
         feature(Command::Restoration(RestorationEdit::Begin { replica, source: "s3://backups".into() })),
+        feature(Command::Restoration(RestorationEdit::AssignGeneration { highest_seen: 7 })),
         feature(Command::Usage(quorumscale_state::tailnets::usage::UsageReport(vec![(
             TailnetId(TailnetId::HOSTED.start),
             Default::default(),

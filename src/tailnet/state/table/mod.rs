@@ -316,6 +316,7 @@ tables! {
     136 LoginNames login_names: ByKey<String, tailnets::login_names::LoginName>, index::none, write_set::none;
     141 ForwardingNotice forwarding_notice: Single<(), Time>, index::none, write_set::none;
     142 CopyStatusTable copy_status: Single<(), restoration::CopyStatus>, index::none, write_set::none;
+    143 GenerationTable generation: Single<(), crate::generation::GenerationRecord>, index::none, write_set::none;
 }
 
 pub(crate) fn row<T: Table>(key: impl Borrow<T::Key>, record: &T::Record) -> Row {

@@ -1,4 +1,5 @@
 use super::*;
+use quorumscale_state::generation;
 use quorumscale_state::restoration::{self, CopyStatus, RestorationEdit};
 use std::net::IpAddr;
 
@@ -25,6 +26,36 @@ fn every_copy_but_a_rehearsal_can_be_confirmed() {
         assert_eq!(world.edit(Command::Restoration(RestorationEdit::Confirm)).is_ok(), after == Confirmed);
         assert_eq!(restoration::status(&world.state), after);
     }
+}
+
+/// Returns a copy of `source` that has no generation yet. Its clock is that of a new world.
+fn copy_of(source: &World, status: CopyStatus) -> World {
+    let mut world = World::with(settings());
+    let rows = status.row().into_iter().chain([generation::pending_row(&source.state)]);
+    world.rows.extend(rows.map(|row| (row.key, row.value.unwrap())));
+    world.state = State::load(world.rows.clone()).unwrap();
+    world
+}
+
+fn assign_generation(world: &mut World, highest_seen: u64) -> Option<u64> {
+    world.edit(Command::Restoration(RestorationEdit::AssignGeneration { highest_seen })).unwrap();
+    generation::current(&world.state).map(|generation| generation.number)
+}
+
+#[test]
+fn generation_orders_siblings_and_survives_a_wrong_clock() {
+    let mut original = World::with(settings());
+    assert_eq!(assign_generation(&mut original, 7), Some(0));
+    for status in [CopyStatus::Unconfirmed, CopyStatus::Rehearsal] {
+        assert_eq!(assign_generation(&mut copy_of(&original, status), 7), None);
+    }
+    let [mut first, mut second, mut behind] = [(); 3].map(|()| copy_of(&original, CopyStatus::Confirmed));
+    second.wait(3600);
+    let (earlier, later) = (assign_generation(&mut first, 0).unwrap(), assign_generation(&mut second, 0).unwrap());
+    assert!(0 < earlier && earlier < later, "the clock should order siblings that share nothing");
+    assert_eq!(assign_generation(&mut first, later), Some(earlier), "an older copy must not catch up");
+    assert_eq!(assign_generation(&mut behind, later), Some(later + 1));
+    assert_eq!(assign_generation(&mut copy_of(&second, CopyStatus::Confirmed), 0), Some(later + 1));
 }
 
 #[test]
