@@ -131,6 +131,21 @@ async fn restore_drops_old_replicas_files() {
     replicas.stop_all().await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn recovery_does_not_confirm_a_rehearsal() {
+    use quorumscale_state::restoration::CopyStatus::{Confirmed, Rehearsal};
+    let mut replicas = TestReplicas::three().await;
+    let file = replicas.dir.path().join("backup");
+    save(replicas.at(1), file.clone()).await;
+    let target = lose_everything(&mut replicas).await;
+    Restore::read(&file, &encryption_key(), target).unwrap().with_status(Rehearsal).run().await.unwrap();
+    replicas.start_all(&[1]).await;
+    assert_eq!(replicas.at(1).copy_status(), Rehearsal);
+    replicas.stop(1).await;
+    let recovery = Recovery::plan_recovery(survivor(&replicas, 1)).await.unwrap();
+    assert_eq!(recovery.with_status(Confirmed).status(), Rehearsal);
+}
+
 /// Waits for a scheduled backup on a replica other than `excluded`, and returns it.
 async fn backup_of_another(replicas: &TestReplicas, via: u64, excluded: u64) -> LastBackup {
     let find_backup =
