@@ -27,6 +27,7 @@ mod load;
 mod new_replica;
 mod oidc;
 mod package_paths;
+mod paste_errors;
 mod reader;
 mod reference;
 mod suggestion;

@@ -1,5 +1,6 @@
 //! An untyped YAML or JSON document.
 
+use crate::paste_errors;
 use crate::settings::REDACTED;
 use jsonc_parser::{CollectOptions, ParseOptions, ast, parse_to_ast};
 use serde::de::{Deserialize, Deserializer, MapAccess, SeqAccess, Visitor};
@@ -30,6 +31,10 @@ pub enum SyntaxError {
     DuplicateKey(String),
     #[error("the document is not a map of keys to values")]
     NotMap,
+    #[error("line {line} is a Markdown code fence: remove the fences around the text")]
+    CodeFence { line: usize },
+    #[error("line {line} has a non-breaking space next to the key {key:?}: replace it with an ordinary space")]
+    NonBreakingSpace { line: usize, key: String },
 }
 
 impl Value {
@@ -39,6 +44,7 @@ impl Value {
         if text.split(['\n', '\r']).all(|line| line.trim().is_empty() || line.trim_start().starts_with('#')) {
             return Ok(Value::Map(Vec::new()));
         }
+        paste_errors::check_fence(text)?;
         let options = serde_saphyr::options! {
             leading_zero_numbers_as_strings: true,
             strict_booleans: true,
@@ -48,13 +54,15 @@ impl Value {
             // Aliases count each time that they are used, so a small document cannot expand to a large one.
             budget: serde_saphyr::budget! { max_total_scalar_bytes: text.len() + (256 << 10) },
         };
+        let parsed: Result<Self, _> = serde_saphyr::from_str_with_options(text, options);
+        paste_errors::check_spaces(text, parsed.as_ref().ok())?;
         // The default messages are aimed at programmers and suggest parser options.
-        serde_saphyr::from_str_with_options(text, options)
-            .map_err(|error| SyntaxError::Yaml(error.render_with_formatter(&serde_saphyr::UserMessageFormatter)))
+        parsed.map_err(|error| SyntaxError::Yaml(error.render_with_formatter(&serde_saphyr::UserMessageFormatter)))
     }
 
     /// Parses JSON, allowing comments and trailing commas.
     pub(super) fn parse_json(text: &str) -> Result<Self, SyntaxError> {
+        paste_errors::check_fence(text)?;
         let options = ParseOptions { allow_comments: true, allow_trailing_commas: true, ..Default::default() };
         let text = &quorumscale_util::hujson::normalize(text);
         let parsed = parse_to_ast(text, &CollectOptions::default(), &options)
