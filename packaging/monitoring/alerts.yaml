@@ -222,7 +222,7 @@ groups:
       - alert: QuorumscaleClientAccessImpaired
         expr: >-
           max by (kind) (quorumscale_status_problem{job="quorumscale",
-          kind=~"joins-degraded|joins-unverified|client-port|probes|virtual-ip|plain-http|former-url|upgrade-dropped|not-imported"}) == 1
+          kind=~"joins-degraded|joins-unverified|client-port|open-files|probes|virtual-ip|plain-http|former-url|upgrade-dropped|not-imported"}) == 1
         for: 10m
         labels: { severity: warning }
         annotations:

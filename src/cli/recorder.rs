@@ -6,7 +6,6 @@ use super::s3::S3Args;
 use clap::{Args, value_parser};
 use quorumscale_policy::RECORDER_PORT;
 use quorumscale_recorder::{Archive, Bucket, Limits, Listen, Options};
-use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use std::io::{self, IsTerminal};
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -91,8 +90,7 @@ pub(super) fn run(context: &mut Context<'_>, args: RecorderArgs) -> Result<(), E
     let log = tracing_subscriber::fmt().with_writer(io::stderr).with_ansi(io::stderr().is_terminal());
     let _ = log.with_target(false).try_init();
     // Each session uses a socket and a file, which would exceed the usual soft limit of 1,024.
-    let maximum = getrlimit(Resource::Nofile).maximum;
-    let _ = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum });
+    quorumscale_util::process::raise_open_file_limit();
     let cannot_start = |error: io::Error| Error::message(format!("cannot start the recorder: {error}"));
     tokio::runtime::Runtime::new().map_err(cannot_start)?.block_on(async {
         let stop = stop_on_signal().map_err(cannot_start)?;

@@ -2,7 +2,6 @@
 
 use quorumscale_limits::{ConnectionLimiter, ConnectionPermit, FairQueue, Limits, QueueSlot, SourceNetwork};
 use quorumscale_web::{ConnectionEnds, TrustedProxies};
-use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
@@ -71,9 +70,7 @@ impl ListenerLimiter {
 /// Raises the file descriptor limit as far as the system allows, and scales the limits for unauthenticated clients to
 /// fit, so that a connection flood can't starve the database of file descriptors.
 pub fn within_open_files(limits: Limits) -> Limits {
-    let before = getrlimit(Resource::Nofile);
-    let _ = setrlimit(Resource::Nofile, Rlimit { current: before.maximum, maximum: before.maximum });
-    let Some(files) = getrlimit(Resource::Nofile).current else { return limits };
+    let Some(files) = quorumscale_util::process::raise_open_file_limit() else { return limits };
     let share = |part: u64| usize::try_from(files / part).unwrap_or(usize::MAX).max(1);
     let bounded = Limits {
         connections: limits.connections.min(share(UNAUTHENTICATED_DIVISOR)),

@@ -1,8 +1,22 @@
-//! Exits the process when a replica cannot continue.
+//! Raises the process's limits, and exits it when a replica cannot continue.
 
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use std::fmt::Display;
 use std::sync::Mutex;
 use std::time::Duration;
+
+/// Raises the open file limit as far as the system allows, and returns it. `None` means that there is no limit.
+pub fn raise_open_file_limit() -> Option<u64> {
+    /// A hard limit below the kernel's default is too low for a server. `ulimit -n` lowers it along with the soft one.
+    const KERNEL_DEFAULT: u64 = 4096;
+    const PRIVILEGED_LIMIT: u64 = 65_536;
+    let set = |files| setrlimit(Resource::Nofile, Rlimit { current: files, maximum: files }).is_ok();
+    let hard = getrlimit(Resource::Nofile).maximum;
+    if !(hard.is_some_and(|files| files < KERNEL_DEFAULT) && set(Some(PRIVILEGED_LIMIT))) {
+        set(hard);
+    }
+    getrlimit(Resource::Nofile).current
+}
 
 /// Logs a failure and its remedy, and exits with status 1. Use this for failures that cannot be retried: after a failed
 /// write or sync, the contents of the disk are unknown, and a replica that continued could acknowledge lost writes.

@@ -204,6 +204,10 @@ async fn clients_cannot_use_the_last_file_descriptors() {
         "{log}"
     );
 
+    cluster.status_contains(1, "has reached its limit of 400 open files", true).await;
+    let status = cluster.status_text(1);
+    assert!(!status.contains("firewall"), "{status}");
+
     drop(connections);
     cluster.wait_until_listening(1).await;
     cluster.cli(1, &format!("debug swarm --user 1 -n 20 --until connect --settle 0s --servers {}", cluster.url(1)));

@@ -53,6 +53,8 @@ pub enum Concern {
     /// Offline alerts or the cleanup of absent nodes cannot do what their settings ask for.
     OfflineNodes,
     OidcRefresh,
+    /// This replica refuses connections, because it has run out of file descriptors.
+    OpenFiles,
     /// A SCIM token is suspended, the upgrade is about to suspend credentials, or a leaver has a second user.
     OrphanedCredentials,
     OtherSecret,
@@ -112,6 +114,7 @@ impl Concern {
             | Self::ClientPort
             | Self::Diverged
             | Self::Outbound
+            | Self::OpenFiles
             | Self::SnapshotTransfer
             | Self::Stalled => Placement::ReplicaProblem,
             Self::Delegation

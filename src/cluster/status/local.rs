@@ -7,7 +7,7 @@ use crate::keys::store::KeyStore;
 use crate::raft::election_history::ElectionHistory;
 use crate::raft::node::RaftNode;
 use crate::raft::types::{RaftInstant, age};
-use crate::status::concern::Placement;
+use crate::status::concern::{Concern, Placement};
 use crate::status::counters::ActivityCounters;
 use crate::status::notes::Notes;
 use crate::status::probes::ProbeReports;
@@ -73,6 +73,7 @@ impl LocalStatus {
         let heartbeats = metrics.heartbeat.as_ref().filter(|_| metrics.state == ServerState::Leader);
         let caller_age = heartbeats.and_then(|h| h.get(&caller.0).copied().flatten());
         let peers = self.node.options().peers.iter();
+        self.notes.set(Concern::OpenFiles, quorumscale_limits::open_files_problem());
         let notes = self.notes.placed(Placement::ReplicaNote).map(|(_, text)| text);
         let reported = self.notes.placed(Placement::ReplicaProblem);
         let reported = reported.map(|(concern, text)| wire::Problem { kind: concern.name().into(), text });

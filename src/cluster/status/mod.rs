@@ -5,6 +5,7 @@ pub mod concern;
 pub mod counters;
 pub mod local;
 pub mod notes;
+mod open_files;
 mod outside;
 pub mod probes;
 pub mod report;

@@ -99,7 +99,8 @@ impl StatusReporter {
             let mut member = describe(*id, address, *voter, leader, committed, responses.get(id));
             member.problems.extend(self.known_problems(*id, address));
             if member.term.is_some() {
-                member.problems.extend(withdrawn(self.node.feed().view().withdrawal(*id)));
+                let lacks_files = super::open_files::is_exhausted(responses, *id);
+                member.problems.extend(withdrawn(self.node.feed().view().withdrawal(*id), lacks_files));
             }
             let stalled = self.prober.progress.problem(*id, responses, Instant::now());
             let reports = |concern| responses.get(id).into_iter().flatten().any(|it| it.has_problem(concern));
@@ -218,7 +219,8 @@ impl StatusReporter {
         findings.extend(mixed_releases(members).map(of(Concern::MixedReleases)));
         findings.extend(preferred.map(of(Concern::PreferredLeader)));
         findings.extend(problems);
-        findings.extend(self.local.notes.placed(Placement::ClusterNote));
+        let cluster_notes = self.local.notes.placed(Placement::ClusterNote);
+        findings.extend(cluster_notes.map(|note| super::open_files::with_cause(responses, note)));
         findings.extend(backup.map(of(Concern::Backup)));
         findings.extend(view.settings_warnings().into_iter().map(of(Concern::SettingsDiffer)));
         findings.extend(view.node_warnings().into_iter().map(of(Concern::Nodes)));
@@ -239,13 +241,15 @@ impl StatusReporter {
     }
 }
 
-fn withdrawn(withdrawal: &Withdrawal) -> impl Iterator<Item = Problem> {
+fn withdrawn(withdrawal: &Withdrawal, lacks_files: bool) -> impl Iterator<Item = Problem> {
+    let remedy =
+        if lacks_files { super::open_files::REMEDY } else { "check the firewall and any proxy in front of it" };
     let services =
         [(&withdrawal.client_port, "its client port was withdrawn"), (&withdrawal.relay, "its relay was withdrawn")];
-    services.into_iter().filter_map(|(reason, effect)| {
+    services.into_iter().filter_map(move |(reason, effect)| {
         let text = format!(
-            "{effect} because it failed the other replicas' probes ({}): check the firewall and any proxy in front of \
-             it. The replica still votes, and clients use the others until a probe succeeds",
+            "{effect} because it failed the other replicas' probes ({}): {remedy}. The replica still votes, and \
+             clients use the others until a probe succeeds",
             reason.as_ref()?
         );
         Some(Problem { kind: ProblemKind::Other, text })

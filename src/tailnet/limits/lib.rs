@@ -48,7 +48,7 @@ pub mod workers;
 pub use connection_limiter::{ConnectionLimiter, ConnectionPermit};
 pub use failure_limiter::FailureLimiter;
 pub use fair_queue::{FairQueue, QueueSlot};
-pub use open_files::accept_client;
+pub use open_files::{accept_client, open_files_problem};
 pub use pacer::Pacer;
 pub use request_limiter::{OverLimit, RequestLimiter, RequestLimits, RequestPermit};
 pub use source::SourceNetwork;
