@@ -58,11 +58,7 @@ pub(super) async fn run(context: &mut Context<'_>, args: &Join) -> Result<(), Er
         unix_socket: paths.unix_socket.clone(),
         peers: Vec::new(),
     };
-    if !existing.is_empty() {
-        // The new replica needs the same ports, so the old server is stopped now.
-        machine::stop(&paths)?;
-    }
-    let welcome = request_admission(context, token, &new).await?;
+    let welcome = machine::stop_for(&paths, request_admission(context, token, &new)).await?;
     context.eprintln(&format!("Joined the cluster as replica {}", welcome.replica));
 
     if paths.has_data() {

@@ -190,11 +190,7 @@ async fn restore(
     status: CopyStatus,
 ) -> Result<(), Error> {
     let new = new_replica(1, paths, address, entry);
-    if !paths.existing_files().is_empty() {
-        machine::stop(paths)?;
-    }
-    check_ports(&new)?;
-    paths.prepare()?;
+    machine::stop_for(paths, async { check_ports(&new).and_then(|()| paths.prepare()) }).await?;
     if paths.has_data() {
         let moved_to = paths.move_data_aside()?;
         context.eprintln(&format!("Moved the existing data to {}", moved_to.display()));

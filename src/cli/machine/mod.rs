@@ -9,7 +9,7 @@ mod welcome;
 pub(super) use capabilities::allow_virtual_ip;
 pub(super) use initial_settings::InitialSettings;
 pub(super) use paths::ReplicaPaths;
-pub(super) use service::{start, stop};
+pub(super) use service::{start, stop_for};
 pub(super) use welcome::welcome;
 
 use super::error::Error;

@@ -165,8 +165,13 @@ impl ReplicaPaths {
 
     /// Leaves settings for the server to store in the cluster at its next start.
     pub(in crate::cli) fn write_initial_settings(&self, settings: InitialSettings) -> Result<(), Error> {
-        let Some(json) = settings.into_json() else { return Ok(()) };
-        self.write(&self.data_dir.join(INITIAL_SETTINGS), &json, 0o600, self.server_user())
+        let path = self.data_dir.join(INITIAL_SETTINGS);
+        match settings.into_json() {
+            Some(json) => self.write(&path, &json, 0o600, self.server_user()),
+            // An earlier attempt may have left other choices.
+            None if path.exists() => fs::remove_file(&path).map_err(|error| failed(&path, &error)),
+            None => Ok(()),
+        }
     }
 
     /// Transfers ownership of the files that root created in the data directory to the server's user.

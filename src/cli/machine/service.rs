@@ -13,12 +13,22 @@ use std::process::{Command, Output};
 /// The name of the systemd unit.
 const UNIT: &str = "quorumscale.service";
 
-/// Stops the service, if there is one, so that this machine can become another replica.
-pub(in crate::cli) fn stop(paths: &ReplicaPaths) -> Result<(), Error> {
-    match has_service(paths) {
-        true => run("systemctl", &["stop", UNIT]).map(drop),
-        false => Ok(()),
+/// Stops the existing server, and runs a check that needs its ports. If the check fails, a service that was running is
+/// started again.
+pub(in crate::cli) async fn stop_for<T>(
+    paths: &ReplicaPaths,
+    check: impl Future<Output = Result<T, Error>>,
+) -> Result<T, Error> {
+    let is_replaced = !paths.existing_files().is_empty() && has_service(paths);
+    let was_running = is_replaced && run("systemctl", &["is-active", UNIT]).is_ok();
+    if is_replaced {
+        run("systemctl", &["stop", UNIT])?;
     }
+    check.await.map_err(|error| match was_running.then(|| run("systemctl", &["start", UNIT])) {
+        None => error,
+        Some(Ok(_)) => Error::message(format!("{error}\nThe existing server is running again")),
+        Some(Err(failure)) => Error::message(format!("{error}\nThe existing server is stopped: {failure}")),
+    })
 }
 
 pub(super) fn has_service(paths: &ReplicaPaths) -> bool {

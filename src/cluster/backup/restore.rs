@@ -6,7 +6,7 @@ use super::{BackupError, Contents, EncryptionKey};
 use crate::keys::Keyring;
 use crate::keys::new_identity::{NewIdentityError, renew};
 use crate::keys::secret::Secrets;
-use crate::store::{InitialContents, OfflineStore};
+use crate::store::{InitialContents, OfflineStore, discard_unused};
 use quorumscale_state::restoration::CopyStatus;
 use quorumscale_state::{ReplicaId, State, Time, restoration};
 use std::collections::BTreeSet;
@@ -164,6 +164,7 @@ async fn fill(directory: &Path, id: ReplicaId, seed: InitialContents) -> Result<
 /// Returns an error if the directory contains a replica's data. Other files, such as the secret,
 /// may be there.
 fn refuse_data(data_dir: &Path) -> Result<(), BackupError> {
+    discard_unused(data_dir);
     let existing = DATA.map(|name| data_dir.join(name)).into_iter().find(|path| path.exists());
     existing.map_or(Ok(()), |path| Err(BackupError::NotEmpty { path }))
 }

@@ -121,7 +121,7 @@ async fn unfinished_backup_keeps_previous_file() {
 }
 
 #[tokio::test]
-async fn restore_rejects_nonempty_directory() {
+async fn restore_rejects_only_a_directory_with_data() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("backup");
     save(&path, key(1), 3).await;
@@ -133,6 +133,10 @@ async fn restore_rejects_nonempty_directory() {
     };
     assert!(matches!(Restore::read(&path, &key(2), target()), Err(BackupError::WrongKeyFile(_))));
     assert!(!target().data_dir.exists(), "nothing is created before the backup is verified");
+    // A start that was refused leaves an empty store.
+    let (store, machine, _) = crate::store::Store::open(&target().data_dir, ReplicaId(2)).unwrap();
+    drop(machine);
+    store.close();
     Restore::read(&path, &key(1), target()).unwrap().run().await.unwrap();
     let again = Restore::read(&path, &key(1), target()).err().unwrap().to_string();
     assert!(again.contains("already contains a replica's data"), "{again}");

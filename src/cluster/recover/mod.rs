@@ -90,7 +90,7 @@ impl Recovery {
         if was_removed(&own.data_dir) {
             return Err(RecoverError::Removed(own.id));
         }
-        let secrets = Secrets::load(&own.secret_path, own.previous_secret_path.as_deref())?;
+        let secrets = Secrets::load_existing(&own.secret_path, own.previous_secret_path.as_deref())?;
         let (contents, state, store) = read(&own).await?;
         let feed = store.feed();
         store.close();

@@ -16,7 +16,7 @@ use crate::replica::bootstrap::StartRole;
 use crate::replica::runtime::OwnRuntime;
 use crate::replica::{Replica, ShutdownHandles};
 use crate::stateful_set::{self, Member, PodService};
-use crate::store::{IdleTrim, StateMachine, Store};
+use crate::store::{IdleTrim, StateMachine, Store, StoreError, discard_unused};
 use crate::{Options, StartError};
 use futures::future::BoxFuture;
 use openraft::{Config, SnapshotPolicy};
@@ -80,6 +80,7 @@ async fn join_and_start(
 
 /// Builds and starts a replica on the runtime that it uses. The replica presents `secret` until it has the cluster's keys.
 async fn assemble(options: Options, secret: SecretSlot, runtime: OwnRuntime) -> Result<Arc<Replica>, StartError> {
+    let generates_secret = matches!(options.secret_path.try_exists(), Ok(false));
     let secrets = Secrets::load(&options.secret_path, options.previous_secret_path.as_deref())?;
     let tls = PeerTls::new(&secrets, options.id).map_err(|e| StartError::Config(e.to_string()))?;
     tls.present(secret);
@@ -92,13 +93,25 @@ async fn assemble(options: Options, secret: SecretSlot, runtime: OwnRuntime) -> 
     };
 
     let (data_dir, id) = (options.data_dir.clone(), options.id);
-    let syncs = SyncLatency::new(options.slow_sync);
-    let opened = boxed::spawn_blocking(move || Store::open_watched(&data_dir, id, syncs)).await;
+    let slow_sync = options.slow_sync;
+    let opened = boxed::spawn_blocking(move || {
+        let open = || Store::open_watched(&data_dir, id, SyncLatency::new(slow_sync));
+        match open() {
+            Err(StoreError::OtherReplica { .. }) if discard_unused(&data_dir) => open(),
+            opened => opened,
+        }
+    })
+    .await;
     let (store, machine, feed) = opened
         .map_err(|e| StartError::System { what: "opening its store".into(), source: std::io::Error::other(e) })??;
     match (feed.view().server_keys(), &options.noise_key_path) {
         (Some(sealed), _) => {
-            let (_, slot) = Keyring::open(&secrets, sealed)?;
+            let (_, slot) = Keyring::open(&secrets, sealed).inspect_err(|_| {
+                // The generated secret would be mistaken for the cluster's, and be in the way of the right one.
+                if generates_secret {
+                    let _ = std::fs::remove_file(&options.secret_path);
+                }
+            })?;
             tls.present(slot);
             // A rotation needs every replica to start like this first.
             if slot == SecretSlot::Previous

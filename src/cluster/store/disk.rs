@@ -142,7 +142,8 @@ impl Disk {
         }
     }
 
-    fn try_open(path: &Path) -> Result<Self, StoreError> {
+    /// Opens or creates the database, unless another process has it open.
+    pub(super) fn try_open(path: &Path) -> Result<Self, StoreError> {
         std::fs::create_dir_all(path).map_err(|e| super::open_error(path, &e))?;
         let _lock = lock(path)?;
         let mut options = Options::default();

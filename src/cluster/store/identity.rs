@@ -3,8 +3,8 @@
 use super::disk::{ColumnFamily, Disk};
 use super::{DATA_FORMAT, DIRECTORY, StoreError, has_data, log};
 use quorumscale_state::{ReplicaId, Row, ServerKeys};
-use std::io;
 use std::path::Path;
+use std::{fs, io};
 
 /// The number of rows that can precede the server keys, plus one.
 const FIRST_ROWS: usize = 4;
@@ -33,6 +33,23 @@ impl StoredReplica {
         let keys = server_keys(&disk).map_err(unreadable)?;
         Ok(Some(Self { id, keys }))
     }
+}
+
+/// Deletes a closed store that has never had a vote, a log entry or a state, and returns true in that case. A start that
+/// is refused leaves such a store, which must not block a restore or a new replica ID.
+pub fn discard_unused(data_dir: &Path) -> bool {
+    let (store, snapshots) = (data_dir.join(DIRECTORY), data_dir.join("snapshots"));
+    let has_snapshots = fs::read_dir(&snapshots).is_ok_and(|mut files| files.next().is_some());
+    let is_unused = |disk: Disk| {
+        let is_readable =
+            matches!(disk.owner(data_dir), Ok(Some(id)) if disk.check_identity(data_dir, id, DATA_FORMAT).is_ok());
+        is_readable && matches!((log::is_unused(&disk), server_keys(&disk)), (Ok(true), Ok(None)))
+    };
+    if !has_data(data_dir) || has_snapshots || !Disk::try_open(&store).is_ok_and(is_unused) {
+        return false;
+    }
+    let _ = fs::remove_dir(snapshots);
+    fs::remove_dir_all(store).is_ok()
 }
 
 fn server_keys(disk: &Disk) -> io::Result<Option<ServerKeys>> {
