@@ -4,10 +4,15 @@ use super::TailnetSettings;
 use crate::Consequences;
 use quorumscale_cluster::{WriteContext, WriteError};
 use quorumscale_config::{Config, LiveConfig, Oidc, Usernames};
-use quorumscale_state::{AllowLists, Command, Origin, ProviderLists, State, UserAccess};
+use quorumscale_state::{AllowLists, Command, FileSettings, Origin, ProviderLists, State, UserAccess};
+use quorumscale_util::boxed;
 use std::time::Duration;
 
 const RETRY: Duration = Duration::from_millis(500);
+/// How often a replica with outdated lists checks whether the other replicas' files have come to agree.
+const RECHECK_INTERVAL: Duration = Duration::from_secs(5);
+/// The prefixes of the keys that the lists are derived from.
+const KEYS: [&str; 3] = ["oidc.allowed_", "oidc.providers", "oidc.trust_usernames"];
 
 pub(crate) fn of(config: &Config) -> ProviderLists {
     let lowercase = |list: &[String]| list.iter().map(|entry| entry.to_ascii_lowercase()).collect();
@@ -29,8 +34,9 @@ impl TailnetSettings {
             while !lists.0.is_empty() {
                 // An admin can hold the previous format for days.
                 while !self.cluster.view().has_current_rules() && applied.changed().await.is_ok() {}
-                match self.apply_allow_lists(&Origin::new("settings", "oidc.allowed_*").into()).await {
-                    Ok(()) => return,
+                match self.apply_unless_outdated().await {
+                    Ok(true) => return,
+                    Ok(false) => tokio::time::sleep(RECHECK_INTERVAL).await,
                     Err(error) => tracing::debug!(%error, "failed to apply the allowed lists to existing users"),
                 }
                 tokio::time::sleep(RETRY).await;
@@ -39,10 +45,47 @@ impl TailnetSettings {
         crate::restart_on_change(config, of, follow).await;
     }
 
-    pub(crate) async fn apply_allow_lists(&self, context: &WriteContext) -> Result<(), WriteError> {
+    /// Applies this replica's lists, and returns true. If its file may be outdated, only adds the lists of new providers.
+    pub(crate) async fn apply_unless_outdated(&self) -> Result<bool, WriteError> {
         let view = self.cluster.linearizable().await?;
         let lists = of(&self.config(&view));
-        if view.has_current_rules() && lists.are_new(&view) {
+        let (kept, this, state) = (lists.clone().or_stored(&view), self.clone(), view.clone());
+        let is_outdated =
+            kept != lists && boxed::spawn_blocking(move || this.may_be_outdated(&state)).await.unwrap_or(true);
+        let context = Origin::new("settings", "oidc.allowed_*").into();
+        self.write_allow_lists(&context, &view, if is_outdated { kept } else { lists }).await?;
+        Ok(!is_outdated)
+    }
+
+    /// Returns true if another replica's file has other lists, and this replica is new or its own have not been edited.
+    /// Its file may then come from an old image.
+    fn may_be_outdated(&self, view: &State) -> bool {
+        let relevant = |report: &FileSettings| {
+            let mut report = report.clone();
+            report.retain(|key, _| {
+                KEYS.iter().any(|prefix| key.starts_with(prefix)) && view.stored_setting(key).is_none()
+            });
+            report
+        };
+        let own = relevant(&self.summarize_file());
+        let others = view.replicas().filter(|replica| replica.id != self.cluster.id());
+        let is_disputed =
+            others.filter_map(|replica| view.file_settings(replica.id)).any(|other| relevant(other) != own);
+        is_disputed && self.previous_report.as_deref().is_none_or(|previous| relevant(previous) == own)
+    }
+
+    pub(crate) async fn apply_allow_lists(&self, context: &WriteContext) -> Result<(), WriteError> {
+        let view = self.cluster.linearizable().await?;
+        self.write_allow_lists(context, &view, of(&self.config(&view))).await
+    }
+
+    async fn write_allow_lists(
+        &self,
+        context: &WriteContext,
+        view: &State,
+        lists: ProviderLists,
+    ) -> Result<(), WriteError> {
+        if view.has_current_rules() && lists.are_new(view) {
             let context = WriteContext { idempotency_key: None, ..context.clone() };
             self.cluster.submit(context, Command::SetAllowLists(lists)).await?;
         }

@@ -58,7 +58,7 @@ use futures::future::BoxFuture;
 use quorumscale_cluster::Cluster;
 use quorumscale_config::settings::{Resolved, Setting, SettingValues, ValueSource};
 use quorumscale_config::{Config, Key, Oidc, SettingValue};
-use quorumscale_state::{State, StoredValue};
+use quorumscale_state::{FileSettings, State, StoredValue};
 use quorumscale_util::sensitive::Sensitive;
 use serde_json::Value;
 use std::sync::Arc;
@@ -72,6 +72,8 @@ pub struct TailnetSettings {
     cluster: Cluster,
     /// This replica's configuration without the stored settings.
     file: Arc<Config>,
+    /// The values that this replica reported before it started, or `None` if it is new.
+    previous_report: Option<Arc<FileSettings>>,
     provider_check: Option<ProviderCheck>,
     virtual_ip_check: VirtualIpCheck,
     /// Held while a change is validated and written.
@@ -100,6 +102,7 @@ impl TailnetSettings {
     /// Creates a handle for a replica whose local configuration is `file`.
     pub fn new(cluster: Cluster, file: Config) -> Self {
         Self {
+            previous_report: cluster.view().file_settings(cluster.id()).cloned().map(Arc::new),
             cluster,
             file: Arc::new(file),
             provider_check: None,

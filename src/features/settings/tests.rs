@@ -95,6 +95,24 @@ async fn narrowing_a_list_ends_access_after_a_preview() {
 }
 
 #[tokio::test]
+async fn lists_from_an_old_image_do_not_replace_the_stored_ones() {
+    let file = |users: &str| PROVIDER.replace('}', &format!(", allowed_users: [{users}]}}"));
+    let current = World::new(&file("ann@example.com"));
+    let start = |users: &str| World::with_files(&file(users), &[], Some(&current.settings.cluster));
+    let is_stored = |world: &World| !allow_lists::of(&world.config()).are_new(&world.view());
+    assert!(current.settings.apply_unless_outdated().await.unwrap());
+    current.report_as(2);
+
+    for _ in 0..2 {
+        let old = start("ann@example.com, contractor@example.org");
+        assert!(!old.settings.apply_unless_outdated().await.unwrap() && is_stored(&current));
+        old.report_as(1);
+    }
+    let edited = start("bob@example.com");
+    assert!(edited.settings.apply_unless_outdated().await.unwrap() && is_stored(&edited));
+}
+
+#[tokio::test]
 async fn public_issuer_is_stored_only_with_a_list_or_approval() {
     let world = World::new(PROVIDER);
     let error = world.set(json!({"oidc.issuer": "https://accounts.google.com"})).await.unwrap_err().to_string();
@@ -346,6 +364,21 @@ async fn initial_settings_are_stored_once() {
     std::fs::write(&path, r#"{"devices.approval": true, "server_url": null}"#).unwrap();
     world.settings.clone().store_initial().await;
     assert!(world.view().requires_approval() && !path.exists());
+}
+
+#[tokio::test]
+async fn rejected_initial_settings_do_not_undo_later_changes() {
+    let world = World::new("");
+    let path = world.directory.path().join(INITIAL_SETTINGS);
+    // A public issuer is rejected until users need approval.
+    let provider = r#""oidc.issuer": "https://accounts.google.com", "oidc.client_id": "id", "oidc.client_secret": "x""#;
+    std::fs::write(&path, format!(r#"{{{provider}, "node.expiry": "9d"}}"#)).unwrap();
+    world.settings.clone().store_initial().await;
+    world.set(json!({"users.approval": true, "node.expiry": "1d"})).await.unwrap();
+    world.settings.clone().store_initial().await;
+    assert_eq!(world.current("node.expiry").0, Some(json!("1d")));
+    let warning = world.settings.cluster.reported(quorumscale_cluster::Concern::InitialSettings).unwrap();
+    assert!(warning.contains("have changed since the first attempt"), "{warning}");
 }
 
 #[tokio::test]

@@ -127,6 +127,16 @@ impl ProviderLists {
         self.0.iter().any(|(issuer, lists)| stored(state).and_then(|all| all.0.get(issuer)) != Some(lists))
     }
 
+    /// Returns these lists, except for the providers whose lists the state already has.
+    pub fn or_stored(mut self, state: &State) -> Self {
+        for (issuer, lists) in &mut self.0 {
+            if let Some(known) = stored(state).and_then(|all| all.0.get(issuer)) {
+                lists.clone_from(known);
+            }
+        }
+        self
+    }
+
     pub(crate) fn apply(&self, txn: &mut Transaction) -> Edited {
         let before = stored(txn).cloned().unwrap_or_default();
         // A provider that returns with other lists is compared with its last ones, for as long as it has users.
