@@ -110,6 +110,7 @@ async fn serve(mut config: Config) -> Result<(), StartError> {
     let recorder = metrics::install().map_err(|e| StartError::new("metrics", e))?;
     let mut signals = Signals::new().map_err(|e| StartError::new("signals", e))?;
     directory_permissions::prepare(&config)?;
+    predecessor::check_data(&config)?;
     startup_files::check(&config).await.into_result()?;
     let stop = CancellationToken::new();
     // Bind the sockets first, so that a port conflict is reported before anything is written.
@@ -243,8 +244,10 @@ async fn serve(mut config: Config) -> Result<(), StartError> {
     let access = quorumscale_client_access::run(cluster.clone(), config.clone(), live.clone(), stop_access.clone());
     let access = boxed::spawn(supervised_until(stop_access.clone(), access));
     if let PolicySource::File(Some(path)) = &config.policy {
-        let hash_path = config.data_dir.join("policy-proposed");
-        spawn_until(&stop, policy_file::follow(cluster.clone(), path.clone(), hash_path, reload.clone(), stop.clone()));
+        let data_dir = config.data_dir.clone();
+        spawn_until(&stop, policy_file::follow(cluster.clone(), path.clone(), data_dir, reload.clone(), stop.clone()));
+    } else {
+        policy_file::record_database_mode(&config.data_dir).await;
     }
     tracing::info!(
         replica = %cluster.id(), url = live.borrow().server_url.as_str(), listen = %config.listen_addr,

@@ -1,24 +1,29 @@
 //! Implements `policy.mode: file` by writing the policy file to the cluster.
 //!
-//! A replica proposes its file at startup, on SIGHUP and when the file changes, unless the text matches its previous
-//! proposal. The most recently committed text is active on all replicas. An invalid file changes nothing. It prevents
-//! startup only if there is no active policy yet, because all nodes can reach each other without a policy. `cluster
-//! status` reports when the file differs from the active policy.
+//! A replica reads its file at startup, on SIGHUP and when the file changes, and proposes it if it is newer than the
+//! active policy. An invalid file changes nothing. It prevents startup only if there is no active policy yet, because all
+//! nodes can reach each other without a policy. `cluster status` reports when the file differs from the active policy.
+
+mod recency;
 
 use super::StartError;
 use quorumscale_cluster::{Cluster, Concern, Unavailable, WriteError};
 use quorumscale_policy::{Policy, PolicyError};
-use quorumscale_state::{Command, Origin, Refused, SecretHash, State};
+use quorumscale_state::{Command, Origin, Refused, State, Time};
 use quorumscale_util::boxed;
 use quorumscale_util::text_file;
+use recency::{LocalFile, hash};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
 use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
 /// How often the policy file is checked for changes.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
+
+/// The file in the data directory with the hash of the last text that this replica applied or declined.
+const HASH_FILE: &str = "policy-proposed";
 
 /// The maximum size of a policy. The largest ones in use are about 100 KiB.
 pub const MAX_POLICY_BYTES: u64 = 4 << 20;
@@ -36,10 +41,17 @@ pub async fn check_first(path: &Path, state: &State) -> Result<(), StartError> {
     Policy::check_first(&text, state).map(drop).map_err(|error| wrong(&error))
 }
 
-/// Watches the file until `stop` is canceled. `reload` is notified on SIGHUP. `hash_path` is a file in the data
-/// directory that stores the hash of the last proposed text.
-pub async fn follow(cluster: Cluster, path: PathBuf, hash_path: PathBuf, reload: Arc<Notify>, stop: CancellationToken) {
-    let watcher = PolicyFileWatcher { cluster, path, hash_path };
+/// Records that this replica has run without a policy file, so that a later switch to one counts as a change.
+pub async fn record_database_mode(data_dir: &Path) {
+    let path = data_dir.join(HASH_FILE);
+    if !path.exists() {
+        remember(&path, "").await;
+    }
+}
+
+/// Watches the file until `stop` is canceled. `reload` is notified on SIGHUP.
+pub async fn follow(cluster: Cluster, path: PathBuf, data_dir: PathBuf, reload: Arc<Notify>, stop: CancellationToken) {
+    let mut watcher = PolicyFileWatcher::new(cluster, path, &data_dir);
     let mut reported = None;
     loop {
         let fault = watcher.poll().await;
@@ -61,6 +73,10 @@ struct PolicyFileWatcher {
     cluster: Cluster,
     path: PathBuf,
     hash_path: PathBuf,
+    /// The text at the previous poll.
+    last_text: Option<String>,
+    /// See [`LocalFile::edited_at`].
+    edited_at: Option<u64>,
 }
 
 /// An error that occurred while reading the policy file.
@@ -102,22 +118,24 @@ impl ProposeError {
 }
 
 impl PolicyFileWatcher {
+    fn new(cluster: Cluster, path: PathBuf, data_dir: &Path) -> Self {
+        Self { cluster, path, hash_path: data_dir.join(HASH_FILE), last_text: None, edited_at: None }
+    }
+
     /// Applies the policy file to the cluster if it has changed. Returns a description of the problem if the file is
     /// unreadable or invalid.
-    async fn poll(&self) -> Option<String> {
-        let text = match read(&self.path).await {
-            Ok(text) => text,
+    async fn poll(&mut self) -> Option<String> {
+        let file = match self.observe().await {
+            Ok(file) => file,
             Err(reason) => return self.note(Some(format!("the policy file cannot be read: {reason}"))),
         };
-        let hash = hex::encode(SecretHash::of(&text).0);
-        let proposed = tokio::fs::read_to_string(&self.hash_path).await.unwrap_or_default();
-        if hash == proposed.trim() {
-            return self.note(None).or_else(|| self.note_difference(&text));
+        if file.is_unchanged() && !file.is_newer(&self.cluster.view(), self.cluster.id()) {
+            return self.note_difference(&file.text);
         }
-        match self.propose(text).await {
+        match self.propose(&file).await {
             Ok(()) => {
-                self.remember(&hash).await;
-                self.note(None)
+                remember(&self.hash_path, &hash(&file.text)).await;
+                self.note_difference(&file.text)
             }
             Err(reason) if reason.is_temporary() => {
                 tracing::debug!(%reason, "the policy file will be proposed again");
@@ -125,6 +143,19 @@ impl PolicyFileWatcher {
             }
             Err(reason) => self.note(Some(format!("the policy file is not valid: {reason}"))),
         }
+    }
+
+    async fn observe(&mut self) -> Result<LocalFile, ReadError> {
+        let text = read(&self.path).await?;
+        let modified = tokio::fs::metadata(&self.path).await?.modified()?;
+        let modified = Time(0) + modified.duration_since(UNIX_EPOCH).unwrap_or_default();
+        if self.last_text.replace(text.clone()).is_some_and(|last| last != text) {
+            // Without a quorum, the edit must not replace a policy that the other replicas commit in the meantime.
+            let view = self.cluster.linearizable().await.unwrap_or_else(|_| self.cluster.view());
+            self.edited_at = Some(view.policy_version());
+        }
+        let previous = tokio::fs::read_to_string(&self.hash_path).await.ok().map(|hash| hash.trim().to_owned());
+        Ok(LocalFile { text, modified, previous, edited_at: self.edited_at })
     }
 
     /// Sets or clears the policy file warning in `cluster status`.
@@ -138,30 +169,38 @@ impl PolicyFileWatcher {
     /// replica's file or from a replica with a different `policy.mode`.
     fn note_difference(&self, text: &str) -> Option<String> {
         let view = self.cluster.view();
-        let other = view.policy().filter(|policy| policy.text != text)?;
-        self.cluster.report(
-            Concern::PolicyFile,
-            Some(format!(
-                "the policy file {} differs from the active policy (version {}, set by {})",
+        let warning = view.policy().filter(|policy| policy.text != text).map(|other| {
+            format!(
+                "the policy file {} differs from the active policy (version {}, set by {}), and is not applied because it \
+                 may be older. Replace it with the output of \"quorumscale policy get\". To apply it instead, edit it \
+                 while the server is running",
                 self.path.display(),
                 other.version,
                 other.author
-            )),
-        );
+            )
+        });
+        let is_new = self.cluster.reported(Concern::PolicyFile) != warning;
+        warning.iter().filter(|_| is_new).for_each(|warning| tracing::info!("{warning}"));
+        self.cluster.report(Concern::PolicyFile, warning);
         None
     }
 
-    async fn propose(&self, text: String) -> Result<(), ProposeError> {
+    /// Validates the file, and writes it to the cluster if it is newer than the active policy.
+    async fn propose(&self, file: &LocalFile) -> Result<(), ProposeError> {
         let view = self.cluster.linearizable().await?;
         if view.settings().is_none() {
             return Err(ProposeError::NotInitialized);
         }
-        let (path, checked) = (self.path.clone(), text.clone());
+        let (is_newer, expected_version) = (file.is_newer(&view, self.cluster.id()), Some(view.policy_version()));
+        let (path, checked) = (self.path.clone(), file.text.clone());
         // Running the policy's tests can take seconds.
         boxed::spawn_blocking(move || validate(&path, &checked, &view)).await??;
+        if !is_newer {
+            return Ok(());
+        }
         let author = format!("file {} on replica {}", self.path.display(), self.cluster.id());
         let origin = Origin::new(author.clone(), format!("replica {}", self.cluster.id()));
-        let command = Command::PutPolicy { text, author, expected_version: None, restores: None };
+        let command = Command::PutPolicy { text: file.text.clone(), author, expected_version, restores: None };
         match self.cluster.submit(origin.into(), command).await {
             Ok(_) => {
                 tracing::info!(path = %self.path.display(), "applied the policy file to the cluster");
@@ -171,11 +210,11 @@ impl PolicyFileWatcher {
             Err(error) => Err(ProposeError::Write(error)),
         }
     }
+}
 
-    async fn remember(&self, hash: &str) {
-        if let Err(error) = tokio::fs::write(&self.hash_path, hash).await {
-            tracing::warn!(path = %self.hash_path.display(), %error, "failed to save the hash of the applied policy");
-        }
+async fn remember(hash_path: &Path, hash: &str) {
+    if let Err(error) = tokio::fs::write(hash_path, hash).await {
+        tracing::warn!(path = %hash_path.display(), %error, "failed to save the hash of the policy file");
     }
 }
 
@@ -211,16 +250,24 @@ mod tests {
     use super::*;
     use quorumscale_state::{Allocation, Settings};
 
-    fn watcher(dir: &Path) -> PolicyFileWatcher {
-        let cluster = Cluster::in_memory(Settings {
+    pub(super) fn cluster() -> Cluster {
+        Cluster::in_memory(Settings {
             prefix_v4: Some("100.64.0.0/10".parse().expect("the prefix is valid")),
             prefix_v6: None,
             allocation: Allocation::Sequential,
             base_domain: String::new(),
             node_expiry: Duration::ZERO,
             ephemeral_timeout: Duration::from_secs(120),
-        });
-        PolicyFileWatcher { cluster, path: dir.join("policy"), hash_path: dir.join("memory") }
+        })
+    }
+
+    pub(super) fn put(text: &str) -> Command {
+        let author = "file p on replica 2".into();
+        Command::PutPolicy { text: text.into(), author, expected_version: None, restores: None }
+    }
+
+    fn watcher(dir: &Path) -> PolicyFileWatcher {
+        PolicyFileWatcher::new(cluster(), dir.join("policy"), dir)
     }
 
     fn active_policy(watcher: &PolicyFileWatcher) -> (u64, String) {
@@ -235,7 +282,7 @@ mod tests {
     #[tokio::test]
     async fn file_is_proposed_only_when_changed() {
         let dir = tempfile::tempdir().expect("a directory");
-        let watcher = watcher(dir.path());
+        let mut watcher = watcher(dir.path());
         assert!(watcher.poll().await.expect("a fault").contains("cannot be read"));
         assert!(status(&watcher).await.contains("cannot be read"));
         std::fs::write(&watcher.path, "{}").expect("a file");
@@ -244,12 +291,6 @@ mod tests {
         assert_eq!(status(&watcher).await, "");
 
         // Another replica's file is committed later and stays active.
-        let put = |text: &str| Command::PutPolicy {
-            text: text.into(),
-            author: "file p on replica 2".into(),
-            expected_version: None,
-            restores: None,
-        };
         watcher.cluster.write(put("{ }")).await.expect("a policy");
         assert_eq!(watcher.poll().await, None);
         assert_eq!(active_policy(&watcher), (2, "{ }".into()));
@@ -266,10 +307,41 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn new_replica_keeps_the_active_policy_until_its_file_is_edited() {
+        let (dir, cluster) = (tempfile::tempdir().expect("a directory"), cluster());
+        cluster.write(put("{} // current")).await.expect("a policy");
+        let start = || PolicyFileWatcher::new(cluster.clone(), dir.path().join("policy"), dir.path());
+        std::fs::write(dir.path().join("policy"), "{} // from an old image").expect("a file");
+        let mut watchers = [start(), start()];
+        for watcher in &mut watchers {
+            assert_eq!(watcher.poll().await, None);
+            assert_eq!(active_policy(watcher), (1, "{} // current".into()));
+            assert!(status(watcher).await.contains("is not applied because it may be older"));
+        }
+        std::fs::write(dir.path().join("policy"), "{} // edited").expect("a file");
+        assert_eq!(watchers[1].poll().await, None);
+        assert_eq!(active_policy(&watchers[1]), (2, "{} // edited".into()));
+    }
+
+    #[tokio::test]
+    async fn switch_from_database_mode_applies_a_later_file() {
+        let dir = tempfile::tempdir().expect("a directory");
+        let mut watcher = watcher(dir.path());
+        record_database_mode(dir.path()).await;
+        watcher.cluster.write(put("{} // stored")).await.expect("a policy");
+        std::fs::write(&watcher.path, "{} // file").expect("a file");
+        let later = watcher.cluster.view().clock().since(Time(0)) + Duration::from_secs(60);
+        std::fs::File::open(&watcher.path).and_then(|file| file.set_modified(UNIX_EPOCH + later)).expect("a time");
+        assert_eq!(watcher.poll().await, None);
+        assert_eq!(active_policy(&watcher), (2, "{} // file".into()));
+    }
+
+    #[tokio::test]
     async fn invalid_file_blocks_only_first_start() {
         let dir = tempfile::tempdir().expect("a directory");
-        let watcher = watcher(dir.path());
-        let check = async || check_first(&watcher.path, &watcher.cluster.view()).await.map_err(|e| e.to_string());
+        let mut watcher = watcher(dir.path());
+        let (path, cluster) = (watcher.path.clone(), watcher.cluster.clone());
+        let check = async || check_first(&path, &cluster.view()).await.map_err(|e| e.to_string());
         let missing = check().await.expect_err("a missing file should be rejected");
         assert!(missing.starts_with("policy.path ") && missing.contains("No such file"), "{missing}");
         std::fs::write(&watcher.path, "{\"acl\": []}").expect("a file");
@@ -292,7 +364,7 @@ mod tests {
     #[tokio::test]
     async fn invalid_file_keeps_policy_and_is_reported() {
         let dir = tempfile::tempdir().expect("a directory");
-        let watcher = watcher(dir.path());
+        let mut watcher = watcher(dir.path());
         std::fs::write(&watcher.path, "{}").expect("a file");
         assert_eq!(watcher.poll().await, None);
         for empty in ["", " \n", "// nothing yet\n"] {

@@ -1,10 +1,13 @@
 //! Takes over from Headscale when the server is started with its configuration and data.
 
+mod import_marker;
+
 use super::StartError;
+use import_marker::ImportMarker;
 use quorumscale_api::import::{self, MAX_IMPORT};
 use quorumscale_api::types::error_text::few;
 use quorumscale_api::types::{ImportRequest, PrivateKeyText};
-use quorumscale_cluster::{Cluster, Concern};
+use quorumscale_cluster::{Cluster, Concern, has_data};
 use quorumscale_config::{Config, HeadscaleDatabase, Predecessor};
 use quorumscale_import::headscale::{self, Sources};
 use quorumscale_state::{PackedImport, State, Time};
@@ -16,16 +19,24 @@ use tokio_util::sync::CancellationToken;
 
 const BOOTSTRAP_TIMEOUT: Duration = Duration::from_secs(30);
 
+/// Refuses to start without data after an import. This runs first, so that the refusal leaves no store behind.
+pub fn check_data(config: &Config) -> Result<(), StartError> {
+    let marker = Predecessor::of(config).as_ref().and_then(ImportMarker::of).filter(|_| !has_data(&config.data_dir));
+    marker.map_or(Ok(()), |marker| marker.check_absent(config))
+}
+
 /// Imports Headscale's database into an empty single server. In any other setup, warns while the tailnet is empty.
 pub async fn take_over(config: &Config, cluster: &Cluster, stop: &CancellationToken) -> Result<(), StartError> {
     let Some(predecessor) = Predecessor::of(config) else { return Ok(()) };
+    let marker = ImportMarker::of(&predecessor);
     if !is_empty(&cluster.view()) {
+        mark(marker.as_ref(), cluster);
         warn(cluster, changed_since_import(config, &predecessor, &cluster.view()));
         return Ok(());
     }
     let warn_while_empty = |reason: String| {
         warn(cluster, Some(format!("the tailnet is empty, because Headscale's database {reason}")));
-        spawn_cancellable(stop, clear_warning(cluster.clone()));
+        spawn_cancellable(stop, clear_warning(cluster.clone(), marker.clone()));
         Ok(())
     };
     let has_key = predecessor.config.noise_private_key_path.as_deref().is_some_and(Path::exists);
@@ -61,8 +72,16 @@ pub async fn take_over(config: &Config, cluster: &Cluster, stop: &CancellationTo
         policy: None,
         without_policy: false,
     };
-    let Err(error) = import(cluster, &sources).await else { return Ok(()) };
+    let result = import(cluster, &sources, marker.as_ref(), config).await;
+    let Err(error) = result else {
+        mark(marker.as_ref(), cluster);
+        return Ok(());
+    };
     cluster.clone().shutdown().await;
+    let error = match error.downcast::<StartError>() {
+        Ok(repeated) => return Err(*repeated),
+        Err(error) => error,
+    };
     let reason = format!(
         "{error}\nHeadscale's data is unchanged. Fix this and start again. To import it manually instead, start the server \
          with QUORUMSCALE_IMPORT_ON_START=false, and run this, with any flag named above:\n  {command}"
@@ -70,7 +89,12 @@ pub async fn take_over(config: &Config, cluster: &Cluster, stop: &CancellationTo
     Err(StartError::new(format!("cannot import Headscale's database {database}"), reason))
 }
 
-async fn import(cluster: &Cluster, sources: &Sources) -> Result<(), Box<dyn std::error::Error>> {
+async fn import(
+    cluster: &Cluster,
+    sources: &Sources,
+    marker: Option<&ImportMarker>,
+    config: &Config,
+) -> Result<(), Box<dyn std::error::Error>> {
     let is_ready = async {
         while cluster.noise_key().is_none() || cluster.linearizable().await.is_err() {
             tokio::time::sleep(Duration::from_millis(20)).await;
@@ -80,6 +104,10 @@ async fn import(cluster: &Cluster, sources: &Sources) -> Result<(), Box<dyn std:
     // After a crash, the log can be ahead of the state that the server started with.
     if !is_empty(&cluster.view()) {
         return Ok(());
+    }
+    if let Some(marker) = marker {
+        marker.check_absent(config)?;
+        marker.check_writable()?;
     }
     let data = headscale::read(sources).await?;
     if !data.report.problems.is_empty() {
@@ -103,6 +131,12 @@ async fn import(cluster: &Cluster, sources: &Sources) -> Result<(), Box<dyn std:
     Ok(())
 }
 
+fn mark(marker: Option<&ImportMarker>, cluster: &Cluster) {
+    if let (Some(marker), Some(imported)) = (marker, cluster.view().imported()) {
+        marker.write(imported.at);
+    }
+}
+
 fn warn(cluster: &Cluster, warning: Option<String>) {
     cluster.report(Concern::NotImported, warning.inspect(|warning| tracing::warn!("{warning}")));
 }
@@ -116,9 +150,10 @@ fn changed_since_import(config: &Config, predecessor: &Predecessor, state: &Stat
     (changed > UNIX_EPOCH + imported.since(Time(0))).then(|| {
         format!(
             "Headscale's database {path} has changed since its import at {imported}, and this server lacks those changes. \
-             To import it again, stop the server, and move \"store\" and \"snapshots\" out of {}. To keep this server's data \
-             instead, set import_on_start to false",
-            config.data_dir.display()
+             To import it again, stop the server, move \"store\" and \"snapshots\" out of {}, and delete {path}{}. To keep \
+             this server's data instead, set import_on_start to false",
+            config.data_dir.display(),
+            import_marker::SUFFIX
         )
     })
 }
@@ -134,8 +169,9 @@ fn is_locked(database: &Path) -> bool {
         .is_ok_and(|file| matches!(fcntl_getlk(file, &FlockType::WriteLock.into()), Ok(Some(_))))
 }
 
-async fn clear_warning(cluster: Cluster) {
+async fn clear_warning(cluster: Cluster, marker: Option<ImportMarker>) {
     _ = cluster.applied().wait_for(|_| !is_empty(&cluster.view())).await;
+    mark(marker.as_ref(), &cluster);
     cluster.report(Concern::NotImported, None);
     std::future::pending().await
 }

@@ -160,6 +160,14 @@ async fn first_start_imports_or_explains_why_not() {
     for name in ["store", "snapshots"] {
         std::fs::remove_dir_all(cluster.replica_dir(1).join("data").join(name)).unwrap();
     }
+    // A lost data directory looks the same, and must not bring the deleted node back.
+    for _ in 0..2 {
+        cluster.start_replica(1);
+        let error = cluster.wait_for_failure(1).await;
+        assert!(error.contains("was already imported") && error.contains("db.sqlite.imported"), "{error}");
+        assert!(!cluster.replica_dir(1).join("data/store").exists(), "a restore needs an empty directory");
+    }
+    std::fs::remove_file(keys.path().join("db.sqlite.imported")).unwrap();
     cluster.start_replica(1);
     cluster.healthy().await;
     assert_eq!(cluster.nodes(1)[0]["givenName"], "desk");

@@ -149,6 +149,25 @@ async fn newest_policy_file_wins() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn file_from_an_old_image_does_not_replace_the_policy() {
+    let settings = Settings { config: FILE_MODE.into(), policy: "{} // one".into(), ..Settings::default() };
+    let mut cluster = Cluster::start_with(1, settings).await;
+    let directory = cluster.replica_dir(1);
+    let (path, hash) = (directory.join("policy.hujson"), directory.join("data/policy-proposed"));
+    eventually("the policy file is applied", RELOAD_TIMEOUT, || hash.exists()).await;
+    std::fs::write(&path, "{} // two").expect("a policy file");
+    eventually("the edit is applied", RELOAD_TIMEOUT, || cluster.ok(1, &["policy", "get"]) == "{} // two").await;
+
+    // A replacement has the cluster's state, but has never seen a policy file.
+    cluster.stop(1).await;
+    std::fs::remove_file(&hash).expect("the hash can be removed");
+    std::fs::write(&path, "{} // one").expect("a policy file");
+    cluster.start_replica(1);
+    cluster.status_contains(1, "is not applied because it may be older", true).await;
+    assert_eq!(cluster.ok(1, &["policy", "get"]), "{} // two");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn policy_change_reaches_1000_streams() {
     let cluster = Cluster::start(3).await;
     let alice = cluster.create_user(1, "alice");
