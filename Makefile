@@ -5,8 +5,10 @@
 # make test       runs the unit and end-to-end tests; ALL=1 adds the heavy ones (tests/support/heavy-tests)
 # make check-all  runs the slow suites, which test packages and third-party software (tools/suites)
 # make chaos      injects faults into three replicas for SECONDS=60 and checks that no write was lost, then runs drills
-#                 that measure the traffic of stock clients; also takes ONLY=random, drills or lasting, REPLICAS=5, SEED=n
-#                 and DISTANCE=milliseconds between replicas
+#                 that measure the traffic of stock clients; also takes ONLY=random, drills, copies or lasting,
+#                 REPLICAS=5, SEED=n and DISTANCE=milliseconds between replicas
+# make soak       runs random faults and drills for SECONDS=7200, mostly without restarts, and checks for lost writes,
+#                 revoked credentials that work, and leaks; needs root; also takes REPLICAS=5 and SEED=n
 # make sim        simulates SEEDS=100 clusters under faults; SEED=n repeats one of them
 # make abuse      floods a replica with unauthenticated traffic while a client joins
 # make fuzz       gives every parser mutated input for SECONDS=60
@@ -21,7 +23,7 @@
 # The captures are not part of the repository.
 POLICY_CORPUS ?= $(wildcard ../shared/policy-corpus.tar.zst ../shared/policy-corpus-more ../shared/policy-corpus-open)
 
-.PHONY: up down clean build test check-all chaos abuse fuzz audit sim corpus bench deb release
+.PHONY: up down clean build test check-all chaos soak abuse fuzz audit sim corpus bench deb release
 
 up:
 	@cluster/up
@@ -47,6 +49,10 @@ check-all:
 chaos:
 	@tools/check build
 	@CHAOS_SECONDS=$(SECONDS) CHAOS_REPLICAS=$(REPLICAS) CHAOS_ONLY=$(ONLY) CHAOS_SEED=$(SEED) CHAOS_DISTANCE=$(DISTANCE) tests/chaos/run
+
+soak:
+	@tools/check build
+	@CHAOS_SECONDS=$(or $(SECONDS),7200) CHAOS_REPLICAS=$(REPLICAS) CHAOS_ONLY=soak CHAOS_SEED=$(SEED) tests/chaos/run
 
 abuse:
 	@tools/check build

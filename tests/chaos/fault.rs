@@ -50,6 +50,10 @@ faults! {
     KillAll = "SIGKILL all",
     StopAll = "SIGTERM all, one by one",
     LoseQuorum = "SIGKILL a majority",
+    BlackHole = "MTU black hole toward a follower",
+    HungDisk = "a follower's disk hangs",
+    PeerPortOnly = "only the leader's peer port works",
+    FewFiles = "a follower runs out of files",
 }
 
 impl Fault {
@@ -57,8 +61,8 @@ impl Fault {
         use Fault::*;
         match self {
             IsolateLeader | IsolateFollower | DeafLeader | DeafFollower | MuteLeader | MuteFollower | ClosePort
-            | Bridge | Flap | SlowLinks | LossyLinks | MembersLossy => capabilities.network,
-            SlowDiskLeader | SlowDiskFollower | FullDiskLeader | FullDiskFollower => capabilities.disks,
+            | Bridge | Flap | SlowLinks | LossyLinks | MembersLossy | BlackHole | PeerPortOnly => capabilities.network,
+            SlowDiskLeader | SlowDiskFollower | FullDiskLeader | FullDiskFollower | HungDisk => capabilities.disks,
             FarApart | FarLeader | StallLeader => capabilities.distance.is_some(),
             ClockLeader | ClockFollower => capabilities.clocks,
             _ => true,
@@ -82,7 +86,22 @@ impl Fault {
                 | FullDiskLeader
                 | ClockLeader
                 | MembersKill
+                | PeerPortOnly
         )
+    }
+
+    /// Returns true if the replica keeps responding, so that the fault has to last long. Only the soak test injects these.
+    pub fn is_lengthy(self) -> bool {
+        use Fault::*;
+        matches!(self, BlackHole | HungDisk | PeerPortOnly | FewFiles)
+    }
+
+    /// Returns true if the fault starts or stops a process, or may make one exit.
+    pub fn changes_processes(self) -> bool {
+        use Fault::*;
+        self.breaks_quorum()
+            || matches!(self, KillLeader | KillFollower | RollingRestart | Members | MembersKill | MembersLossy)
+            || matches!(self, FullDiskLeader | FullDiskFollower | FewFiles)
     }
 
     /// Returns true if the fault removes the quorum, which stops writes.

@@ -1,6 +1,7 @@
 //! `make chaos`: injects faults into a cluster of real processes while clients write through every replica and nodes
 //! hold map streams. It then checks that every acknowledged write is present and that the history is linearizable.
-//! Stock clients exchange traffic throughout. The random faults are followed by [`drills`] and [`lasting`] faults.
+//! Stock clients exchange traffic throughout. The random faults are followed by [`drills`], drills with
+//! [`copies`] of a cluster, and [`lasting`] faults. `make soak` runs [`soak`] instead.
 //!
 //! Environment variables:
 //!
@@ -8,7 +9,7 @@
 //! - `CHAOS_REPLICAS`: 3 (the default) or 5.
 //! - `CHAOS_SEED`: the seed, which is printed (random by default).
 //! - `CHAOS_FAULTS`: inject only faults whose name contains this text.
-//! - `CHAOS_ONLY`: `random`, `drills` or `lasting`.
+//! - `CHAOS_ONLY`: `random`, `drills`, `copies`, `lasting` or `soak`.
 //! - `CHAOS_VERBOSE`: print slow and failed attempts.
 //! - `CHAOS_DISTANCE`: the round-trip time between replicas in milliseconds. Faults then change latencies instead of
 //!   dropping packets.
@@ -72,6 +73,7 @@
 mod support;
 
 mod check;
+mod copies;
 mod drills;
 mod echo;
 mod fault;
@@ -84,21 +86,22 @@ mod report;
 mod restarts;
 mod rng;
 mod sandbox;
+mod soak;
 mod stock;
 mod streams;
+mod testbed;
 mod traffic;
 mod verdict;
 mod workload;
 
-use history::History;
 use objects::SharedObjects;
 use rng::Rng;
 use std::process::ExitCode;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
-use streams::Streams;
 use support::Cluster;
+use testbed::Testbed;
 use traffic::Traffic;
 use workload::Workload;
 
@@ -117,7 +120,9 @@ struct Settings {
     wanted: String,
     has_random_faults: bool,
     has_drills: bool,
+    has_copies: bool,
     has_lasting_faults: bool,
+    is_soak: bool,
 }
 
 fn main() -> ExitCode {
@@ -135,9 +140,9 @@ fn main() -> ExitCode {
     sandbox::enter();
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(THREADS).enable_all().build();
     let runtime = runtime.expect("a runtime");
-    let limit = Duration::from_secs(settings.seconds)
-        + OVERHEAD
-        + drills::TIMEOUT * (u32::from(settings.has_drills) + u32::from(settings.has_lasting_faults));
+    let scripted = [settings.has_drills, settings.has_copies, settings.has_lasting_faults, settings.is_soak];
+    let scripted = drills::TIMEOUT * scripted.into_iter().map(u32::from).sum::<u32>();
+    let limit = Duration::from_secs(settings.seconds) + OVERHEAD + scripted;
     let passed = runtime.block_on(async { tokio::time::timeout(limit, run(settings)).await });
     runtime.shutdown_background();
     sandbox::leave();
@@ -154,14 +159,16 @@ fn main() -> ExitCode {
 impl Settings {
     fn read() -> Result<Settings, String> {
         let [only, wanted] = ["CHAOS_ONLY", "CHAOS_FAULTS"].map(|name| std::env::var(name).unwrap_or_default());
-        if !["", "random", "drills", "lasting"].contains(&only.as_str()) {
-            return Err(format!("CHAOS_ONLY={only}: must be random, drills or lasting"));
+        if !["", "random", "drills", "copies", "lasting", "soak"].contains(&only.as_str()) {
+            return Err(format!("CHAOS_ONLY={only}: must be random, drills, copies, lasting or soak"));
         }
         let includes = |part: &str| only.is_empty() || only == part;
         let settings = Settings {
             has_random_faults: includes("random")
-                && fault::Fault::ALL.iter().any(|fault| fault.name().contains(&wanted)),
-            has_drills: includes("drills") && drills::any_match(&wanted),
+                && fault::Fault::ALL.iter().any(|fault| !fault.is_lengthy() && fault.name().contains(&wanted)),
+            has_drills: includes("drills") && drills::names().any(|name| name.contains(&wanted)),
+            has_copies: includes("copies") && copies::names().any(|name| name.contains(&wanted)),
+            is_soak: only == "soak",
             has_lasting_faults: includes("lasting") && lasting::any_match(&wanted),
             wanted,
             seconds: number("CHAOS_SECONDS")?.unwrap_or(60),
@@ -169,8 +176,9 @@ impl Settings {
             seed: number("CHAOS_SEED")?.unwrap_or_else(rand::random),
             distance: number("CHAOS_DISTANCE")?,
         };
+        let has_scripts = settings.has_drills || settings.has_copies || settings.has_lasting_faults;
         match settings.replicas {
-            _ if !settings.has_random_faults && !settings.has_drills && !settings.has_lasting_faults => {
+            _ if !settings.has_random_faults && !has_scripts && !settings.is_soak => {
                 Err(format!("CHAOS_FAULTS={} matches no fault", settings.wanted))
             }
             3 | 5 => Ok(settings),
@@ -195,14 +203,23 @@ async fn run(settings: Settings) -> bool {
     } else if !has_traffic {
         println!("  (skipping traffic: it needs network namespaces, /dev/net/tun and the stock clients)");
     }
+    if settings.is_soak {
+        if !(has_traffic && capabilities.disks && capabilities.clocks) {
+            eprintln!("error: the soak test needs everything that is skipped above: run it as root, with Go installed");
+            return false;
+        }
+        return soak::run(&settings, capabilities).await;
+    }
     if settings.has_random_faults && !inject_random_faults(&settings, capabilities, has_traffic).await {
         return false;
     }
-    if settings.has_drills && !(has_traffic && capabilities.clocks) || settings.has_lasting_faults && !has_traffic {
+    let needs_traffic = settings.has_copies || settings.has_lasting_faults;
+    if settings.has_drills && !(has_traffic && capabilities.clocks) || needs_traffic && !has_traffic {
         println!("  (skipping the drills: they need traffic and clock jumps)");
         return settings.has_random_faults;
     }
     (!settings.has_drills || drills::run(capabilities, &settings.wanted).await)
+        && (!settings.has_copies || copies::run(&settings.wanted).await)
         && (!settings.has_lasting_faults || lasting::run(&settings.wanted).await)
 }
 
@@ -213,22 +230,10 @@ async fn inject_random_faults(settings: &Settings, capabilities: sandbox::Capabi
     check::self_test();
     linear::self_test();
     let rng = Rng::new(seed);
-    let mut cluster = Cluster::start_with(replicas, capabilities.settings()).await;
-    let owner = cluster.create_user(1, "owner");
-    let key = cluster.ok(1, &["preauthkeys", "create", "--user", &owner, "--reusable", "-e", "24h"]);
-
-    let history = Arc::new(History::default());
-    let streams = Streams::start(&cluster, replicas, &key).await;
-    history.events().watchers = streams.count();
-    let stock = stock::Stock::start(&cluster, replicas, &key, &history).await;
-    let restarts = restarts::Restarts::start(&cluster, capabilities, &key, &history).await;
-    let mut traffic = None;
-    if has_traffic {
-        (1..=replicas).for_each(|id| cluster.network().route_to_replicas(id));
-        let traffic = traffic.insert(Traffic::start(&cluster, &restarts::shared_url(&cluster), &key).await);
-        history.events().watchers += traffic.clients.len();
-    }
-    let workload = Workload::start(&cluster, replicas as usize, &key, &history, &rng).await;
+    let cluster = Cluster::start_with(replicas, capabilities.settings()).await;
+    let mut testbed = Testbed::start(cluster, replicas, capabilities, has_traffic).await;
+    let history = testbed.history.clone();
+    let workload = Workload::start(&testbed.cluster, replicas as usize, &testbed.key, &history, &rng).await;
     let (shared, stop) = (Arc::new(SharedObjects::default()), Arc::new(AtomicBool::new(false)));
     let clients = (0..replicas as usize).map(|number| objects::Client {
         number,
@@ -236,27 +241,20 @@ async fn inject_random_faults(settings: &Settings, capabilities: sandbox::Capabi
         rng: rng.split(&format!("objects {number}")),
         driver: workload.driver.clone(),
         shared: shared.clone(),
-        nodes: streams.named(),
+        nodes: testbed.streams.named(),
         count: 0,
     });
     let objects = tokio::spawn(objects::all(clients.collect(), stop.clone()));
 
     let nemesis = nemesis::Nemesis { size: replicas, capabilities, rng: rng.split("nemesis"), history: &history };
-    let injections = nemesis.run(&mut cluster, Duration::from_secs(seconds)).await;
+    let injections = nemesis.run(&mut testbed.cluster, Duration::from_secs(seconds)).await;
     stop.store(true, Ordering::Relaxed);
     let driver = workload.stop().await;
     objects.await.expect("no client panics");
-    cluster.healthy().await;
+    testbed.check_clients().await;
 
-    let _restarted = futures::future::OptionFuture::from(restarts.map(restarts::Restarts::finish)).await;
-    streams.check_final_change(&cluster, &history).await;
-    stock.check_connectivity(&history).await;
-    if let Some(traffic) = &traffic
-        && let Err(reason) = traffic.flows_again().await
-    {
-        history.report_violation(reason);
-    }
-    let mut findings = check::check(&cluster, &history, &driver, rng.split("check")).await;
+    let Testbed { cluster, key, streams, traffic, .. } = &mut testbed;
+    let mut findings = check::check(cluster, &history, &driver, rng.split("check")).await;
     findings.nonlinear = shared.violations();
     findings.streams = streams.findings(&injections);
     report::print(
@@ -264,16 +262,15 @@ async fn inject_random_faults(settings: &Settings, capabilities: sandbox::Capabi
             injections: &injections,
             traffic: traffic.as_ref(),
             history: &history,
-            streams: &streams,
+            streams,
             shared: &shared,
         },
         &findings,
     );
     let mut passed = findings.is_empty() && report::vacuous(&injections, &history).is_none();
     if passed && has_traffic {
-        let url = restarts::shared_url(&cluster);
-        passed =
-            verdict::check(&mut cluster, replicas, &url, &key).await.inspect_err(|reason| println!("{reason}")).is_ok();
+        let url = restarts::shared_url(cluster);
+        passed = verdict::check(cluster, replicas, &url, key).await.inspect_err(|reason| println!("{reason}")).is_ok();
     }
     if !passed {
         println!("\nFAILED: SEED={seed}");

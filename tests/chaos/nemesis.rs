@@ -9,7 +9,7 @@ use crate::support::{Cluster, request};
 use std::time::{Duration, Instant};
 
 /// The pause between two faults.
-const FAULT_INTERVAL: Duration = Duration::from_millis(1500);
+pub const FAULT_INTERVAL: Duration = Duration::from_millis(1500);
 /// A fault that other replicas do not notice within this time had no effect.
 const DETECTION_TIMEOUT: Duration = Duration::from_secs(10);
 /// A slower rejection counts as a hang. The server's own timeout is 10 s.
@@ -24,6 +24,8 @@ const SLOW_DISK: (Duration, Duration) = (Duration::from_millis(250), Duration::f
 const JUMPS: [i64; 4] = [-290, -40, 40, 290];
 /// The longest supported round trip between replicas.
 const FAR_MILLIS: u64 = 300;
+/// How long a lengthy fault lasts at least.
+const STALL: Duration = Duration::from_secs(15);
 /// The number of times that a flapping follower is disconnected.
 const FLAPS: u64 = 10;
 
@@ -78,7 +80,7 @@ impl Nemesis<'_> {
         while started.elapsed() < time {
             if faults.is_empty() {
                 faults = Fault::ALL.iter().copied().filter(|fault| fault.is_possible(&self.capabilities)).collect();
-                faults.retain(|fault| fault.name().contains(&wanted));
+                faults.retain(|fault| !fault.is_lengthy() && fault.name().contains(&wanted));
                 assert!(!faults.is_empty(), "CHAOS_FAULTS={wanted} matches no fault that is available here");
                 self.rng.shuffle(&mut faults);
             }
@@ -103,7 +105,8 @@ impl Nemesis<'_> {
         injections
     }
 
-    async fn run_fault(&mut self, cluster: &mut Cluster, fault: Fault) -> Injection {
+    /// Injects one fault, and waits until the cluster is healthy again.
+    pub async fn run_fault(&mut self, cluster: &mut Cluster, fault: Fault) -> Injection {
         let size = self.size;
         let leader = cluster.leader(1).await;
         let follower = (leader - 1 + self.rng.between(1, size - 1)) % size + 1;
@@ -198,6 +201,7 @@ impl Nemesis<'_> {
                 true
             }
             LoseQuorum => self.lose_quorum(cluster, roles).await,
+            BlackHole | HungDisk | PeerPortOnly | FewFiles => self.stall(cluster, fault, roles).await,
         };
         Injected { took_effect, slowest_stop, spare }
     }
@@ -239,6 +243,31 @@ impl Nemesis<'_> {
         dropped += (1..=self.size).map(|id| network.dropped(id)).sum::<u64>();
         let took_effect = fault == Fault::SlowLinks || dropped > 0;
         network.heal();
+        took_effect
+    }
+
+    /// Keeps a replica running, but prevents it from doing its job.
+    async fn stall(&self, cluster: &mut Cluster, fault: Fault, roles: Roles) -> bool {
+        let Roles { victim, witness, .. } = roles;
+        match fault {
+            Fault::BlackHole => cluster.network().drop_large_packets(victim),
+            Fault::HungDisk => cluster.disk(victim).freeze(),
+            Fault::PeerPortOnly => cluster.network().keep_only_peer_port(victim),
+            _ => cluster.limit_open_files(victim, 16),
+        }
+        if fault == Fault::BlackHole {
+            // The comment makes this write larger than a packet. Repeating the current policy would write nothing.
+            let comment = format!("{:x}", rand::random::<u128>()).repeat(256);
+            let allow_all = r#"{"acls": [{"action": "accept", "src": ["*"], "dst": ["*:*"]}]}"#;
+            cluster.set_policy(witness, &format!("// {comment}\n{allow_all}"));
+        }
+        let took_effect = hold_fault(cluster, Roles { pause: STALL + roles.pause, ..roles }).await;
+        match fault {
+            Fault::HungDisk => cluster.disk(victim).thaw(),
+            Fault::FewFiles if cluster.has_exited(victim) => {}
+            Fault::FewFiles => cluster.limit_open_files(victim, 8192),
+            _ => cluster.network().heal(),
+        }
         took_effect
     }
 

@@ -3,6 +3,7 @@
 
 use crate::support::distance::Distance;
 use crate::support::{Disk, Network, Replica, Settings};
+use std::net::Ipv4Addr;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -10,6 +11,8 @@ use std::process::Command;
 /// Set inside the sandbox, to the ID of the process that entered it.
 const INSIDE: &str = "CHAOS_INSIDE";
 const DIRECTORY: &str = "quorumscale-chaos-";
+/// The test's own address inside the sandbox.
+pub const ADDRESS: Ipv4Addr = Ipv4Addr::new(198, 18, 0, 1);
 
 /// The fault injection mechanisms that are available on this machine.
 #[derive(Clone, Copy, Debug)]
@@ -44,9 +47,11 @@ pub fn enter() {
             println!("  (cannot mount a private /run/netns)");
         }
         // Stock clients stay idle on a machine with only a loopback interface.
-        let link = "ip link add idle0 type veth peer name idle1 && ip address add 198.18.0.1/24 dev idle0 \
-                    && ip link set idle0 up && ip link set idle1 up";
-        if !Command::new("sh").args(["-c", link]).status().is_ok_and(|status| status.success()) {
+        let link = format!(
+            "ip link add idle0 type veth peer name idle1 && ip address add {ADDRESS}/24 dev idle0 \
+                    && ip link set idle0 up && ip link set idle1 up"
+        );
+        if !Command::new("sh").args(["-c", &link]).status().is_ok_and(|status| status.success()) {
             println!("  (cannot add a network interface, so stock clients may not connect)");
         }
         return;

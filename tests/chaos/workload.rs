@@ -58,14 +58,7 @@ pub enum Attempt<T> {
 
 impl Workload {
     pub async fn start(cluster: &Cluster, size: usize, reusable: &str, history: &Arc<History>, rng: &Rng) -> Workload {
-        let driver = Driver {
-            addresses: (1..=size as u64).map(|id| cluster.address(id)).collect(),
-            history: history.clone(),
-            api_key: cluster.ok(1, &["apikeys", "create"]),
-            reusable: reusable.into(),
-            server_key: server_key(&cluster.url(1)).await,
-            verbose: std::env::var_os("CHAOS_VERBOSE").is_some(),
-        };
+        let driver = Driver::new(cluster, size, reusable, history).await;
         let stop = Arc::new(AtomicBool::new(false));
         let mut clients = JoinSet::new();
         for number in 0..size * CLIENTS {
@@ -246,6 +239,22 @@ fn joined(machine: &Machine, outcome: Outcome, lost_race: bool) -> Joined {
 }
 
 impl Driver {
+    pub async fn new(cluster: &Cluster, size: usize, reusable: &str, history: &Arc<History>) -> Driver {
+        Driver {
+            addresses: (1..=size as u64).map(|id| cluster.address(id)).collect(),
+            history: history.clone(),
+            api_key: cluster.ok(1, &["apikeys", "create"]),
+            reusable: reusable.into(),
+            server_key: server_key(&cluster.url(1)).await,
+            verbose: std::env::var_os("CHAOS_VERBOSE").is_some(),
+        }
+    }
+
+    /// Returns a driver that authenticates with another API key.
+    pub fn with_api_key(&self, api_key: &str) -> Driver {
+        Driver { api_key: api_key.into(), ..self.clone() }
+    }
+
     fn address(&self, replica: usize) -> Ipv4Addr {
         self.addresses[replica % self.addresses.len()]
     }

@@ -105,10 +105,16 @@ impl Cluster {
 
     /// Starts another replica and waits until its peer port is open. It is not a member until `cluster add` is run.
     pub async fn start_spare(&mut self) -> u64 {
-        let id = self.replicas.len() as u64 + 1;
-        self.create_replica(id);
+        let id = self.create_spare();
         self.start_replica(id);
         self.wait_until_listening(id).await;
+        id
+    }
+
+    /// Configures another replica without starting it, and returns its ID.
+    pub fn create_spare(&mut self) -> u64 {
+        let id = self.replicas.len() as u64 + 1;
+        self.create_replica(id);
         id
     }
 

@@ -13,27 +13,32 @@ pub struct PowerDns {
     pub address: SocketAddr,
     pub process: Process,
     _dir: TempDir,
-    _network: Loopback,
 }
 
 impl PowerDns {
     pub async fn start() -> Self {
-        let (dir, network) = (tempfile::tempdir().expect("a directory"), Loopback::new());
-        let (path, ip) = (dir.path().display(), network.address(53));
+        Self::start_at((Loopback::new().address(53), 8053).into()).await
+    }
+
+    /// Serves DNS at this address, and the API on port 8081 of the same host.
+    pub async fn start_at(address: SocketAddr) -> Self {
+        let dir = tempfile::tempdir().expect("a directory");
+        let (path, ip) = (dir.path().display(), address.ip());
         let zone = "INSERT INTO domains(id, name, type) VALUES (1, 'example.com', 'NATIVE');
             INSERT INTO records(domain_id, name, type, content, ttl)
             VALUES (1, 'example.com', 'SOA', 'ns.example.com hostmaster.example.com 1 60 60 60 1', 1);";
         let schema = std::fs::read_to_string(SCHEMA).expect("pdns-backend-sqlite3 is installed");
         rusqlite::Connection::open(dir.path().join("db")).and_then(|db| db.execute_batch(&(schema + zone))).unwrap();
         let flags = format!(
-            "--no-config --socket-dir={path} --launch=gsqlite3 --gsqlite3-database={path}/db --local-address={ip}:8053 \
-             --api --api-key={TOKEN} --webserver-address={ip} --webserver-allow-from=127.0.0.0/8 --security-poll-suffix="
+            "--no-config --socket-dir={path} --launch=gsqlite3 --gsqlite3-database={path}/db --local-address={address} \
+             --api --api-key={TOKEN} --webserver-address={ip} --webserver-allow-from=127.0.0.0/8,10.0.0.0/8 \
+             --security-poll-suffix="
         );
         let process =
             Process::start(Command::new("/usr/sbin/pdns_server").args(flags.split(' ')), &dir.path().join("log"));
         eventually("PowerDNS starts", Duration::from_secs(30), || process.output().contains("ready to distribute"))
             .await;
-        Self { address: (ip, 8053).into(), process, _dir: dir, _network: network }
+        Self { address, process, _dir: dir }
     }
 
     pub fn url(&self) -> String {

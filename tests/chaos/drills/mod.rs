@@ -30,9 +30,8 @@ struct Tailnet {
     key: String,
 }
 
-/// Returns true if `wanted` is part of any drill's name.
-pub fn any_match(wanted: &str) -> bool {
-    DRILLS.iter().any(|(name, ..)| name.contains(wanted))
+pub fn names() -> impl Iterator<Item = &'static str> {
+    DRILLS.into_iter().map(|(name, ..)| name)
 }
 
 /// Runs the drills whose name contains `wanted`, and returns true if all passed.
