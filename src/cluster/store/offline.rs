@@ -59,6 +59,13 @@ impl OfflineStore {
         Ok(Self { data_dir: data_dir.to_owned(), id, store, machine, feed })
     }
 
+    /// Opens a store on a disk that is already open.
+    #[cfg(any(test, feature = "testing"))]
+    pub fn on(disk: super::Disk, data_dir: &Path, id: ReplicaId) -> Result<Self, StoreError> {
+        let (store, machine, feed) = Store::on(disk, data_dir, id)?;
+        Ok(Self { data_dir: data_dir.to_owned(), id, store, machine, feed })
+    }
+
     /// Returns the feed with the applied state.
     pub fn feed(&self) -> Arc<Feed> {
         self.feed.clone()

@@ -25,7 +25,7 @@ pub struct ClusterSecret(Secret);
 /// The secret and the certificate of one replica.
 #[derive(Clone)]
 pub struct Credentials {
-    secrets: Secrets,
+    pub(super) secrets: Secrets,
     tls: PeerTls,
     peer: PeerInfo,
 }

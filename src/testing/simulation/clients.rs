@@ -118,21 +118,7 @@ impl ClientModel {
         let user = (!self.users.is_empty()).then(|| self.users[rng.random_range(0..self.users.len())]);
         match (rng.random_range(0..100), user) {
             (0..25, _) | (_, None) => write(quorumscale_cluster::testing::user(&format!("user{n}"))),
-            (25..40, Some(user)) => {
-                let (prefix, hash) = (format!("{n:012x}"), SecretHash::of(&format!("secret{n}")));
-                let reusable = rng.random_bool(0.3);
-                let owner = Owner::User(user);
-                write(Command::CreatePreAuthKey {
-                    prefix,
-                    hash,
-                    owner,
-                    reusable,
-                    ephemeral: false,
-                    expiration: None,
-                    note: Default::default(),
-                    preapproved: false,
-                })
-            }
+            (25..40, Some(user)) => write(create_key(n, user, rng.random_bool(0.3))),
             (40..60, _) if !self.keys.is_empty() => {
                 // Pick one of the newest keys so that several clients compete for it.
                 let from = self.keys.len().saturating_sub(3);
@@ -174,6 +160,31 @@ impl ClientModel {
             _ => {}
         }
     }
+}
+
+/// Returns the command that creates the auth key with this number.
+pub fn create_key(number: u64, user: UserId, reusable: bool) -> Command {
+    let (prefix, hash) = key_parts(number);
+    Command::CreatePreAuthKey {
+        prefix,
+        hash,
+        owner: Owner::User(user),
+        reusable,
+        ephemeral: false,
+        expiration: None,
+        note: Default::default(),
+        preapproved: false,
+    }
+}
+
+/// Returns the command that registers a node with a key from [`create_key`].
+pub fn register(key: u64, node: u64) -> Command {
+    let (prefix, hash) = key_parts(key);
+    Command::RegisterWithKey { prefix, hash, registration: registration(node) }
+}
+
+fn key_parts(number: u64) -> (String, SecretHash) {
+    (format!("{number:012x}"), SecretHash::of(&format!("secret{number}")))
 }
 
 fn registration(n: u64) -> Registration {

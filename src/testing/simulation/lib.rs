@@ -54,6 +54,9 @@
 //! Scripted scenarios in `src/testing/simulation/world` cover distant regions, wrong clocks on most replicas, reverted
 //! disks and changed addresses. In every run, a replica whose disk was not reverted must never give up its vote.
 //!
+//! Seeded histories of restores, rehearsals, recoveries and returning replicas check that no copy of a cluster acts on a
+//! shared system after a newer one has, and that a revoked key works on neither the confirmed copy nor a replaced one.
+//!
 //! The simulation's checks have their own tests. They must reject deliberately incorrect histories, and must detect a
 //! disk that doesn't sync and an applied index that is written separately from its records.
 #![cfg(test)]

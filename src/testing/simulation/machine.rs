@@ -84,20 +84,28 @@ impl Machine {
         (clip(i128::from(UPTIME) + drifted), clip(real))
     }
 
-    /// Starts a process.
+    /// Starts a replica.
     pub fn start(&mut self, now: u64, net: &Net, options: Options) {
+        let slot = Slot::default();
+        let boot = boot(self.disk.clone(), net.clone(), self.credentials.clone(), options, slot.clone());
+        self.start_process(now, slot, async move {
+            if let Err(error) = boot.await {
+                host::note_stop(&error.to_string());
+            }
+        });
+    }
+
+    /// Starts a process that is not a replica, such as a command that changes the data of a stopped one.
+    pub fn start_program(&mut self, now: u64, main: impl Future<Output = ()> + Send + 'static) {
+        self.start_process(now, Slot::default(), main);
+    }
+
+    fn start_process(&mut self, now: u64, slot: Slot, main: impl Future<Output = ()> + Send + 'static) {
         let (monotonic, real) = self.clocks(now);
         host::set_clocks(monotonic, real);
         let runtime =
             tokio::runtime::Builder::new_current_thread().enable_all().build().expect("failed to build a runtime");
-        let slot = Slot::default();
-        let (disk, net, credentials) = (self.disk.clone(), net.clone(), self.credentials.clone());
-        let up = slot.clone();
-        runtime.spawn(async move {
-            if let Err(error) = boot(disk, net, credentials, options, up).await {
-                host::note_stop(&error.to_string());
-            }
-        });
+        runtime.spawn(main);
         self.starts += 1;
         self.process = Some(Process { runtime: Some(runtime), slot, wake_at: now, dirty: true, applied: None });
     }

@@ -46,6 +46,11 @@ struct Seen {
 }
 
 impl Reference {
+    /// Creates the reference for a restored or recovered cluster, whose log begins after `index`.
+    pub fn starting_at(index: u64, state: State) -> Self {
+        Self { entries: [(index, Arc::default())].into(), states: [(index, state)].into(), ..Self::default() }
+    }
+
     /// Returns the last committed index that any replica has applied.
     pub fn applied(&self) -> u64 {
         self.entries.keys().next_back().copied().unwrap_or(0)

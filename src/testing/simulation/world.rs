@@ -1,5 +1,6 @@
 //! Runs a cluster with its clients and faults, deterministically from one seed.
 
+mod copies;
 mod regions;
 mod repairs;
 mod scenario;

@@ -24,6 +24,11 @@ pub(super) fn exact(millis: u64) -> Distance {
     Distance { round_trip: millis * MS, lossy: false }
 }
 
+/// Returns `SIM_SEED`, or a fixed seed.
+pub(super) fn seed() -> u64 {
+    std::env::var("SIM_SEED").ok().and_then(|seed| seed.parse().ok()).unwrap_or(1)
+}
+
 /// A simulated cluster without random faults.
 pub(super) struct Scenario {
     pub(super) world: World,
@@ -36,18 +41,23 @@ impl Scenario {
     }
 
     pub(super) fn start_with(voters: u64, distance: Distance, configure: fn(&mut Options)) -> Self {
+        let mut scenario = Self::stopped(seed(), voters, distance, configure);
+        (1..=voters).for_each(|id| scenario.world.start(id));
+        scenario.settle();
+        scenario
+    }
+
+    /// Prepares the machines without starting a replica.
+    pub(super) fn stopped(seed: u64, voters: u64, distance: Distance, configure: fn(&mut Options)) -> Self {
         let dir = tempfile::tempdir().unwrap();
-        let seed = std::env::var("SIM_SEED").ok().and_then(|seed| seed.parse().ok()).unwrap_or(1);
         let plan = Plan { seed, fault: DiskFault::None, dir: dir.path().into(), print: false };
         let world = World { voters: (1..=voters).collect(), configure, ..World::new(plan) };
-        let mut regions = Self { world, _dir: dir };
+        let regions = Self { world, _dir: dir };
         regions.set_all(distance);
         regions.world.net.set_conditions(Conditions { latency: (MS / 10, MS / 2), loss_one_in: None });
         for id in 1..=voters {
             regions.world.machines[&id].disk.set_speed(Duration::from_millis(1), Duration::from_millis(1));
-            regions.world.start(id);
         }
-        regions.settle();
         regions
     }
 
