@@ -89,7 +89,7 @@ impl Succession {
         };
         let Some(theirs) = parse_record(record).filter(is_authentic) else { return };
         self.highest_seen.fetch_max(theirs.number, Ordering::Relaxed);
-        if generation::current(&self.node.feed().view()).is_some_and(|own| theirs > own) {
+        if generation::is_older(&self.node.feed().view(), &theirs) {
             self.step_aside(resource);
         }
     }

@@ -7,7 +7,7 @@
 //! An original cluster has generation 0, as does one that was restored by a release before 0.6.0.
 
 use crate::apply::Transaction;
-use crate::restoration::{self, CopyStatus};
+use crate::restoration::{self, CopyStatus, Restoration};
 use crate::table::{self, GenerationTable};
 use crate::{Row, State, Time};
 use serde::{Deserialize, Serialize};
@@ -33,6 +33,14 @@ pub fn current(state: &State) -> Option<Generation> {
     (!is_pending).then(|| Generation { number, cluster: keys.cluster_id.clone() })
 }
 
+/// Returns true if this cluster must step aside for a copy of generation `other`.
+pub fn is_older(state: &State, other: &Generation) -> bool {
+    let Some(own) = current(state) else { return false };
+    // After a downgrade, the previous release may have restored this cluster, without assigning a generation.
+    let is_restored_later = |it: Restoration| own.number == 0 && seconds(it.time) > other.number;
+    own < *other && !restoration::latest(state).is_some_and(is_restored_later)
+}
+
 /// Returns the row for a new copy of `source`.
 pub fn pending_row(source: &State) -> Row {
     table::row::<GenerationTable>((), &GenerationRecord { is_pending: true, ..record(source) })
@@ -42,11 +50,15 @@ pub fn pending_row(source: &State) -> Row {
 pub(crate) fn assign(txn: &mut Transaction, highest_seen: u64) {
     let GenerationRecord { number, is_pending } = record(txn);
     if is_pending && restoration::status(txn) == CopyStatus::Confirmed {
-        let number = number.max(highest_seen).saturating_add(1).max(txn.now().since(Time(0)).as_secs());
+        let number = number.max(highest_seen).saturating_add(1).max(seconds(txn.now()));
         txn.put::<GenerationTable>((), GenerationRecord { number, is_pending: false });
     }
 }
 
 fn record(state: &State) -> GenerationRecord {
     state.tables.generation.get(&()).map(|record| **record).unwrap_or_default()
+}
+
+fn seconds(time: Time) -> u64 {
+    time.since(Time(0)).as_secs()
 }

@@ -59,6 +59,21 @@ fn generation_orders_siblings_and_survives_a_wrong_clock() {
 }
 
 #[test]
+fn only_an_earlier_cluster_steps_aside() {
+    let mut original = World::with(settings());
+    let [mut copy, pending] = [(); 2].map(|()| copy_of(&original, CopyStatus::Confirmed));
+    assign_generation(&mut copy, 0);
+    let newest = generation::current(&copy.state).unwrap();
+    let is_older = |world: &World| generation::is_older(&world.state, &newest);
+    assert_eq!([&original, &copy, &pending].map(is_older), [true, false, false]);
+
+    // The previous release restores without assigning a generation.
+    original.wait(60);
+    original.edit(Command::Restoration(RestorationEdit::Begin { replica: ReplicaId(1), source: "a".into() })).unwrap();
+    assert!(!is_older(&original));
+}
+
+#[test]
 fn restore_skips_ids_and_addresses() {
     let pool = vec!["100.81.0.0/24".parse().unwrap()];
     for (prefix, pools, delays) in [
