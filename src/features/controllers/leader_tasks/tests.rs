@@ -269,3 +269,38 @@ async fn session_on_a_dead_replica_does_not_hide_a_hung_router() {
         assert!(leader.is_primary(standby), "restarts: {restarts}");
     }
 }
+
+#[tokio::test]
+async fn failing_join_check_keeps_offline_ephemeral_nodes() {
+    let leader = Leader::new().await;
+    leader.router(1, 1).await;
+    let (prefix, hash) = (String::from("jobs"), SecretHash::of("jobs"));
+    let key = Command::CreatePreAuthKey {
+        prefix: prefix.clone(),
+        hash,
+        owner: Owner::User(UserId(1)),
+        reusable: false,
+        ephemeral: true,
+        expiration: None,
+        note: Default::default(),
+        preapproved: false,
+    };
+    leader.write(key).await;
+    let registration = Registration::new(MachineKey([9; 32]), NodeKey([9; 32]), Hostinfo::default(), CapVer(142));
+    let Done::Node(node) = leader.write(Command::RegisterWithKey { prefix, hash, registration }).await else {
+        panic!("expected a node")
+    };
+    leader.open(node, 1, 10).await;
+    let session = SessionId { node, replica: ReplicaId(1), incarnation: 10, number: 1 };
+    leader.write(Command::Report(vec![ClientReport::Close { session }])).await;
+
+    let stop = CancellationToken::new();
+    tokio::spawn(run(leader.cluster.clone(), GRACE, stop.clone()));
+    let is_at_risk = || quorumscale_state::absence::has_ephemeral_at_risk(&leader.cluster.view());
+    tokio::time::sleep(2 * ROUND).await;
+    assert!(is_at_risk(), "the timeout should apply while clients can join");
+    leader.cluster.report(Concern::JoinsFail, Some("the certificate has expired".into()));
+    quorumscale_cluster::testing::eventually("the deletion is postponed", || !is_at_risk()).await;
+    assert!(leader.cluster.view().node(node).is_some());
+    stop.cancel();
+}
