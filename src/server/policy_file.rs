@@ -24,6 +24,8 @@ const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
 /// The file in the data directory with the hash of the last text that this replica applied or declined.
 const HASH_FILE: &str = "policy-proposed";
+/// The file with the same hash if the text was declined. It is separate, because release 0.5.0 reads the other one.
+const DECLINED_FILE: &str = "policy-declined";
 
 /// The maximum size of a policy. The largest ones in use are about 100 KiB.
 pub const MAX_POLICY_BYTES: u64 = 4 << 20;
@@ -73,6 +75,7 @@ struct PolicyFileWatcher {
     cluster: Cluster,
     path: PathBuf,
     hash_path: PathBuf,
+    declined_path: PathBuf,
     /// The text at the previous poll.
     last_text: Option<String>,
     /// See [`LocalFile::edited_at`].
@@ -119,7 +122,8 @@ impl ProposeError {
 
 impl PolicyFileWatcher {
     fn new(cluster: Cluster, path: PathBuf, data_dir: &Path) -> Self {
-        Self { cluster, path, hash_path: data_dir.join(HASH_FILE), last_text: None, edited_at: None }
+        let (hash_path, declined_path) = (data_dir.join(HASH_FILE), data_dir.join(DECLINED_FILE));
+        Self { cluster, path, hash_path, declined_path, last_text: None, edited_at: None }
     }
 
     /// Applies the policy file to the cluster if it has changed. Returns a description of the problem if the file is
@@ -133,8 +137,11 @@ impl PolicyFileWatcher {
             return self.note_difference(&file.text);
         }
         match self.propose(&file).await {
-            Ok(()) => {
-                remember(&self.hash_path, &hash(&file.text)).await;
+            Ok(is_active) => {
+                let hash = hash(&file.text);
+                // In this order, a crash cannot make a declined text look applied.
+                remember(&self.declined_path, if is_active { "" } else { hash.as_str() }).await;
+                remember(&self.hash_path, &hash).await;
                 self.note_difference(&file.text)
             }
             Err(reason) if reason.is_temporary() => {
@@ -154,8 +161,9 @@ impl PolicyFileWatcher {
             let view = self.cluster.linearizable().await.unwrap_or_else(|_| self.cluster.view());
             self.edited_at = Some(view.policy_version());
         }
-        let previous = tokio::fs::read_to_string(&self.hash_path).await.ok().map(|hash| hash.trim().to_owned());
-        Ok(LocalFile { text, modified, previous, edited_at: self.edited_at })
+        let previous = recall(&self.hash_path).await;
+        let was_declined = recall(&self.declined_path).await == Some(hash(&text));
+        Ok(LocalFile { text, modified, previous, was_declined, edited_at: self.edited_at })
     }
 
     /// Sets or clears the policy file warning in `cluster status`.
@@ -185,18 +193,20 @@ impl PolicyFileWatcher {
         None
     }
 
-    /// Validates the file, and writes it to the cluster if it is newer than the active policy.
-    async fn propose(&self, file: &LocalFile) -> Result<(), ProposeError> {
+    /// Validates the file, and writes it to the cluster if it is newer than the active policy. Returns true if its text
+    /// is now active.
+    async fn propose(&self, file: &LocalFile) -> Result<bool, ProposeError> {
         let view = self.cluster.linearizable().await?;
         if view.settings().is_none() {
             return Err(ProposeError::NotInitialized);
         }
         let (is_newer, expected_version) = (file.is_newer(&view, self.cluster.id()), Some(view.policy_version()));
+        let is_active = view.policy().is_some_and(|policy| policy.text == file.text);
         let (path, checked) = (self.path.clone(), file.text.clone());
         // Running the policy's tests can take seconds.
         boxed::spawn_blocking(move || validate(&path, &checked, &view)).await??;
         if !is_newer {
-            return Ok(());
+            return Ok(is_active);
         }
         let author = format!("file {} on replica {}", self.path.display(), self.cluster.id());
         let origin = Origin::new(author.clone(), format!("replica {}", self.cluster.id()));
@@ -204,12 +214,16 @@ impl PolicyFileWatcher {
         match self.cluster.submit(origin.into(), command).await {
             Ok(_) => {
                 tracing::info!(path = %self.path.display(), "applied the policy file to the cluster");
-                Ok(())
+                Ok(true)
             }
             Err(WriteError::Refused(refused)) => Err(ProposeError::Refused(refused)),
             Err(error) => Err(ProposeError::Write(error)),
         }
     }
+}
+
+async fn recall(hash_path: &Path) -> Option<String> {
+    tokio::fs::read_to_string(hash_path).await.ok().map(|hash| hash.trim().to_owned())
 }
 
 async fn remember(hash_path: &Path, hash: &str) {
@@ -321,6 +335,25 @@ mod tests {
         std::fs::write(dir.path().join("policy"), "{} // edited").expect("a file");
         assert_eq!(watchers[1].poll().await, None);
         assert_eq!(active_policy(&watchers[1]), (2, "{} // edited".into()));
+    }
+
+    #[tokio::test]
+    async fn declined_file_stays_declined_after_a_restore() {
+        let dir = tempfile::tempdir().expect("a directory");
+        let mut watcher = watcher(dir.path());
+        watcher.cluster.write(put("{} // current")).await.expect("a policy");
+        let (mut restored, id) = (State::clone(&watcher.cluster.view()), watcher.cluster.id());
+        let later = restored.clock() + Duration::from_secs(60);
+        quorumscale_state::restoration::prepare(&mut restored, id, "backup".into(), later).expect("a restore");
+
+        for (text, is_applied) in [("{} // from an old image", false), ("{} // edited", true)] {
+            std::fs::write(&watcher.path, text).expect("a file");
+            assert_eq!(watcher.poll().await, None);
+            assert_eq!(active_policy(&watcher).1 == text, is_applied);
+            let mut restarted = PolicyFileWatcher::new(watcher.cluster.clone(), watcher.path.clone(), dir.path());
+            let file = LocalFile { modified: later, ..restarted.observe().await.expect("a readable file") };
+            assert_eq!(file.is_newer(&restored, id), is_applied, "{text}");
+        }
     }
 
     #[tokio::test]

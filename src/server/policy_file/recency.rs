@@ -14,6 +14,8 @@ pub struct LocalFile {
     pub modified: Time,
     /// The [`hash`] of the previous text. It is empty after database mode, and `None` on a new replica.
     pub previous: Option<String>,
+    /// Whether the replica has declined this text.
+    pub was_declined: bool,
     /// The policy version that was active when the running replica saw the file change.
     pub edited_at: Option<u64>,
 }
@@ -31,12 +33,17 @@ impl LocalFile {
     /// Returns true if the file may replace the active policy.
     pub fn is_newer(&self, state: &State, replica: ReplicaId) -> bool {
         let Some(active) = state.policy() else { return true };
+        if self.is_unchanged() {
+            return self.was_lost_in_restore(state, active, replica);
+        }
+        self.edited_at == Some(active.version) || self.was_edited_offline(state, active)
+    }
+
+    /// Returns true if this replica applied the text, and was then restored from a backup that predates it.
+    fn was_lost_in_restore(&self, state: &State, active: &PolicyText, replica: ReplicaId) -> bool {
         let is_from_backup =
             restoration::latest(state).is_some_and(|it| it.replica == replica && active.updated <= it.time);
-        if is_from_backup && self.modified > active.updated && !self.is_in_history(state) {
-            return true;
-        }
-        !self.is_unchanged() && (self.edited_at == Some(active.version) || self.was_edited_offline(state, active))
+        is_from_backup && !self.was_declined && self.modified > active.updated && !self.is_in_history(state)
     }
 
     fn was_edited_offline(&self, state: &State, active: &PolicyText) -> bool {
@@ -76,7 +83,7 @@ mod tests {
     }
 
     fn file(text: &str, modified: Time, previous: Option<&str>) -> LocalFile {
-        LocalFile { text: text.into(), modified, previous: previous.map(hash), edited_at: None }
+        LocalFile { text: text.into(), modified, previous: previous.map(hash), was_declined: false, edited_at: None }
     }
 
     #[test]
@@ -113,12 +120,15 @@ mod tests {
     }
 
     #[test]
-    fn restored_replica_applies_a_file_from_after_the_backup() {
+    fn restored_replica_applies_only_a_file_that_it_applied_after_the_backup() {
         let (mut state, before, after) = state(1);
         restoration::prepare(&mut state, ReplicaId(1), "backup".into(), after).unwrap();
         let is_newer = |file: LocalFile, id| file.is_newer(&state, ReplicaId(id));
-        assert!(is_newer(file(OTHER, after, None), 1) && is_newer(file(OTHER, after, Some(OTHER)), 1));
-        assert!(!is_newer(file(OTHER, before, None), 1) && !is_newer(file(OLD, after, None), 1));
-        assert!(!is_newer(file(OTHER, after, None), 2));
+        let applied = |text, modified| file(text, modified, Some(text));
+        assert!(is_newer(applied(OTHER, after), 1) && !is_newer(applied(OTHER, after), 2));
+        assert!(!is_newer(applied(OTHER, before), 1) && !is_newer(applied(OLD, after), 1));
+        assert!(!is_newer(LocalFile { was_declined: true, ..applied(OTHER, after) }, 1));
+        // A new server, or one that has lost its data, may have any image's file.
+        assert!(!is_newer(file(OTHER, after, None), 1));
     }
 }
