@@ -78,7 +78,7 @@ pub use status::{
     ClusterStatus, MemberStatus, PeerContact, Problem, ProblemKind, Rotation, RoundTrip, Verification, VerifiedReplica,
 };
 pub use status::{PodStatus, Rejoin};
-pub use store::{StoreError, has_data};
+pub use store::{StoreError, discard_data, has_data};
 pub use write::context::WriteContext;
 
 use futures::future::BoxFuture;

@@ -111,6 +111,7 @@ async fn serve(mut config: Config) -> Result<(), StartError> {
     let mut signals = Signals::new().map_err(|e| StartError::new("signals", e))?;
     directory_permissions::prepare(&config)?;
     predecessor::check_data(&config)?;
+    let first_start = predecessor::FirstStart::of(&config.data_dir);
     startup_files::check(&config).await.into_result()?;
     let stop = CancellationToken::new();
     // Bind the sockets first, so that a port conflict is reported before anything is written.
@@ -133,7 +134,7 @@ async fn serve(mut config: Config) -> Result<(), StartError> {
     }
     // No node may join before the names of the extra DNS records are reserved.
     let names_reserved = cluster.hold_clients();
-    predecessor::take_over(&config, &cluster, &stop).await?;
+    predecessor::take_over(&config, &cluster, first_start, &stop).await?;
     if let PolicySource::File(Some(path)) = &config.policy {
         policy_file::check_first(path, &cluster.view()).await?;
     }

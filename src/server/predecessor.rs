@@ -1,6 +1,9 @@
 //! Takes over from Headscale when the server is started with its configuration and data.
 
+mod first_start;
 mod import_marker;
+
+pub use first_start::FirstStart;
 
 use super::StartError;
 use import_marker::ImportMarker;
@@ -14,7 +17,7 @@ use quorumscale_state::{PackedImport, State, Time};
 use quorumscale_util::supervisor::spawn_cancellable;
 use rustix::process::{FlockType, fcntl_getlk};
 use std::path::Path;
-use std::time::{Duration, UNIX_EPOCH};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use tokio_util::sync::CancellationToken;
 
 const BOOTSTRAP_TIMEOUT: Duration = Duration::from_secs(30);
@@ -26,7 +29,12 @@ pub fn check_data(config: &Config) -> Result<(), StartError> {
 }
 
 /// Imports Headscale's database into an empty single server. In any other setup, warns while the tailnet is empty.
-pub async fn take_over(config: &Config, cluster: &Cluster, stop: &CancellationToken) -> Result<(), StartError> {
+pub async fn take_over(
+    config: &Config,
+    cluster: &Cluster,
+    first_start: Option<FirstStart>,
+    stop: &CancellationToken,
+) -> Result<(), StartError> {
     let Some(predecessor) = Predecessor::of(config) else { return Ok(()) };
     let marker = ImportMarker::of(&predecessor);
     if !is_empty(&cluster.view()) {
@@ -78,6 +86,9 @@ pub async fn take_over(config: &Config, cluster: &Cluster, stop: &CancellationTo
         return Ok(());
     };
     cluster.clone().shutdown().await;
+    if let Some(first_start) = first_start {
+        first_start.undo();
+    }
     let error = match error.downcast::<StartError>() {
         Ok(repeated) => return Err(*repeated),
         Err(error) => error,
@@ -107,7 +118,7 @@ async fn import(
     }
     if let Some(marker) = marker {
         marker.check_absent(config)?;
-        marker.check_writable()?;
+        marker.check_first_import(last_change(&sources.config.database))?;
     }
     let data = headscale::read(sources).await?;
     if !data.report.problems.is_empty() {
@@ -145,9 +156,7 @@ fn warn(cluster: &Cluster, warning: Option<String>) {
 fn changed_since_import(config: &Config, predecessor: &Predecessor, state: &State) -> Option<String> {
     let HeadscaleDatabase::Sqlite(Some(path)) = &predecessor.config.database else { return None };
     let (path, imported) = (path.display(), state.imported().filter(|_| predecessor.is_replaced_in_place)?.at);
-    let files = ["", "-wal"].into_iter().filter_map(|suffix| std::fs::metadata(format!("{path}{suffix}")).ok());
-    let changed = files.filter(|file| file.len() > 0).filter_map(|file| file.modified().ok()).max()?;
-    (changed > UNIX_EPOCH + imported.since(Time(0))).then(|| {
+    (last_change(&predecessor.config.database)? > UNIX_EPOCH + imported.since(Time(0))).then(|| {
         format!(
             "Headscale's database {path} has changed since its import at {imported}, and this server lacks those changes. \
              To import it again, stop the server, move \"store\" and \"snapshots\" out of {}, and delete {path}{}. To keep \
@@ -156,6 +165,14 @@ fn changed_since_import(config: &Config, predecessor: &Predecessor, state: &Stat
             import_marker::SUFFIX
         )
     })
+}
+
+/// Returns when Headscale last wrote to its database, which is known only for SQLite.
+fn last_change(database: &HeadscaleDatabase) -> Option<SystemTime> {
+    let HeadscaleDatabase::Sqlite(Some(path)) = database else { return None };
+    let path = path.display();
+    let files = ["", "-wal"].into_iter().filter_map(|suffix| std::fs::metadata(format!("{path}{suffix}")).ok());
+    files.filter(|file| file.len() > 0).filter_map(|file| file.modified().ok()).max()
 }
 
 fn is_empty(state: &State) -> bool {

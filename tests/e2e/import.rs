@@ -124,6 +124,9 @@ async fn first_start_imports_or_explains_why_not() {
     cluster.start_replica(1);
     let error = cluster.wait_for_failure(1).await;
     assert!(error.contains("import headscale --headscale-config"), "{error}");
+    for name in ["store", "snapshots"] {
+        assert!(!cluster.replica_dir(1).join("data").join(name).exists(), "{name} would block a restore");
+    }
 
     std::fs::copy(original, &database).unwrap();
     let running = rusqlite::Connection::open(&database).unwrap();

@@ -48,8 +48,15 @@ pub fn discard_unused(data_dir: &Path) -> bool {
     if !has_data(data_dir) || has_snapshots || !Disk::try_open(&store).is_ok_and(is_unused) {
         return false;
     }
-    let _ = fs::remove_dir(snapshots);
-    fs::remove_dir_all(store).is_ok()
+    discard_data(data_dir).is_ok()
+}
+
+/// Deletes a closed store and its snapshots, whatever they contain.
+pub fn discard_data(data_dir: &Path) -> io::Result<()> {
+    match fs::remove_dir_all(data_dir.join("snapshots")) {
+        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
+        _ => fs::remove_dir_all(data_dir.join(DIRECTORY)),
+    }
 }
 
 fn server_keys(disk: &Disk) -> io::Result<Option<ServerKeys>> {

@@ -37,7 +37,7 @@ mod wal_gap;
 pub use disk::Disk;
 #[cfg(any(test, feature = "testing"))]
 pub use disk::{ColumnFamily, Pair};
-pub use identity::{StoredReplica, discard_unused};
+pub use identity::{StoredReplica, discard_data, discard_unused};
 pub use idle_trim::IdleTrim;
 pub use install::SnapshotReceiver;
 pub use migrate::{OldLeader, check_entries};
