@@ -5,6 +5,7 @@ mod fuzz;
 pub(crate) mod golden;
 mod handover;
 mod integrity;
+mod refused_start;
 mod request_ids;
 
 use super::*;
