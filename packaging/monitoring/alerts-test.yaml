@@ -264,37 +264,37 @@ tests:
   - name: keys are about to expire
     interval: 1m
     input_series:
-      - { series: 'quorumscale_keys_expiring{job="quorumscale", instance="a:9090", kind="api_key"}', values: "0x9 2x70" }
-      - { series: 'quorumscale_keys_expiring{job="quorumscale", instance="a:9090", kind="auth_key"}', values: "0x9 2x70" }
-      - { series: 'quorumscale_keys_expiring{job="quorumscale", instance="a:9090", kind="server_node_key"}', values: "0x9 2x70" }
-      - { series: 'quorumscale_keys_expiring{job="quorumscale", instance="a:9090", kind="user_node_key"}', values: "0x9 2x70" }
+      - { series: 'quorumscale_keys_expiring{job="quorumscale", instance="a:9090", scope="hosted", kind="api_key"}', values: "0x9 2x70" }
+      - { series: 'quorumscale_keys_expiring{job="quorumscale", instance="a:9090", scope="hosted", kind="auth_key"}', values: "0x9 2x70" }
+      - { series: 'quorumscale_keys_expiring{job="quorumscale", instance="a:9090", scope="hosted", kind="server_node_key"}', values: "0x9 2x70" }
+      - { series: 'quorumscale_keys_expiring{job="quorumscale", instance="a:9090", scope="hosted", kind="user_node_key"}', values: "0x9 2x70" }
     alert_rule_test:
       - { eval_time: 1h, alertname: QuorumscaleApiKeyExpiring, exp_alerts: [] }
       - eval_time: 1h15m
         alertname: QuorumscaleApiKeyExpiring
         exp_alerts:
-          - exp_labels: { severity: warning }
+          - exp_labels: { severity: warning, scope: hosted }
             exp_annotations:
               summary: "API keys expire within a week (2 in total)."
-              action: "Find them with \"apikeys list\", and replace each with \"apikeys create\". Then let the old key run \"apikeys expire\" on itself, which keeps the credentials that it created."
+              action: "Find them with \"apikeys list\", and replace each with \"apikeys create\". Then let the old key run \"apikeys expire\" on itself, which keeps the credentials that it created. If the scope is hosted, add --tailnet NAME for each tailnet."
       - eval_time: 1h15m
         alertname: QuorumscaleAuthKeyExpiring
         exp_alerts:
-          - exp_labels: { severity: warning }
+          - exp_labels: { severity: warning, scope: hosted }
             exp_annotations:
               summary: "Reusable auth keys expire within a week (2 in total)."
-              action: "Find them with \"preauthkeys list\", and replace each with \"preauthkeys create\" wherever new nodes use it. Existing nodes are not affected."
+              action: "Find them with \"preauthkeys list\", and replace each with \"preauthkeys create\" wherever new nodes use it. Existing nodes are not affected. If the scope is hosted, add --tailnet NAME for each tailnet."
       - eval_time: 1h15m
         alertname: QuorumscaleServerNodeKeyExpiring
         exp_alerts:
-          - exp_labels: { severity: warning }
+          - exp_labels: { severity: warning, scope: hosted }
             exp_annotations:
               summary: "Keys of tagged nodes or routers expire within a week (2 in total)."
-              action: "Find them with \"nodes list --status expiring\". Log in again on each, or run \"nodes expire -i ID --disable\". See \"Key expiry\" in docs/guides/machines.md."
+              action: "Find them with \"nodes list --status expiring\". Log in again on each, or run \"nodes expire -i ID --disable\". See \"Key expiry\" in docs/guides/machines.md. If the scope is hosted, add --tailnet NAME for each tailnet."
       - eval_time: 1h15m
         alertname: QuorumscaleUserNodeKeyExpiring
         exp_alerts:
-          - exp_labels: { severity: info }
+          - exp_labels: { severity: info, scope: hosted }
             exp_annotations:
               summary: "Keys of users' nodes expire within a week (2 in total)."
-              action: "Find them with \"nodes list --status expiring\", and ask their users to log in again. See \"Key expiry\" in docs/guides/machines.md."
+              action: "Find them with \"nodes list --status expiring\", and ask their users to log in again. See \"Key expiry\" in docs/guides/machines.md. If the scope is hosted, add --tailnet NAME for each tailnet."

@@ -314,33 +314,33 @@ groups:
           action: "\"cluster status\" shows the next step."
 
       - alert: QuorumscaleApiKeyExpiring
-        expr: max(quorumscale_keys_expiring{job="quorumscale", kind="api_key"}) > 0
+        expr: max by (scope) (quorumscale_keys_expiring{job="quorumscale", kind="api_key"}) > 0
         for: 1h
         labels: { severity: warning }
         annotations:
           summary: "API keys expire within a week ({{ $value }} in total)."
-          action: "Find them with \"apikeys list\", and replace each with \"apikeys create\". Then let the old key run \"apikeys expire\" on itself, which keeps the credentials that it created."
+          action: "Find them with \"apikeys list\", and replace each with \"apikeys create\". Then let the old key run \"apikeys expire\" on itself, which keeps the credentials that it created. If the scope is hosted, add --tailnet NAME for each tailnet."
 
       - alert: QuorumscaleAuthKeyExpiring
-        expr: max(quorumscale_keys_expiring{job="quorumscale", kind="auth_key"}) > 0
+        expr: max by (scope) (quorumscale_keys_expiring{job="quorumscale", kind="auth_key"}) > 0
         for: 1h
         labels: { severity: warning }
         annotations:
           summary: "Reusable auth keys expire within a week ({{ $value }} in total)."
-          action: "Find them with \"preauthkeys list\", and replace each with \"preauthkeys create\" wherever new nodes use it. Existing nodes are not affected."
+          action: "Find them with \"preauthkeys list\", and replace each with \"preauthkeys create\" wherever new nodes use it. Existing nodes are not affected. If the scope is hosted, add --tailnet NAME for each tailnet."
 
       - alert: QuorumscaleServerNodeKeyExpiring
-        expr: max(quorumscale_keys_expiring{job="quorumscale", kind="server_node_key"}) > 0
+        expr: max by (scope) (quorumscale_keys_expiring{job="quorumscale", kind="server_node_key"}) > 0
         for: 1h
         labels: { severity: warning }
         annotations:
           summary: "Keys of tagged nodes or routers expire within a week ({{ $value }} in total)."
-          action: "Find them with \"nodes list --status expiring\". Log in again on each, or run \"nodes expire -i ID --disable\". See \"Key expiry\" in docs/guides/machines.md."
+          action: "Find them with \"nodes list --status expiring\". Log in again on each, or run \"nodes expire -i ID --disable\". See \"Key expiry\" in docs/guides/machines.md. If the scope is hosted, add --tailnet NAME for each tailnet."
 
       - alert: QuorumscaleUserNodeKeyExpiring
-        expr: max(quorumscale_keys_expiring{job="quorumscale", kind="user_node_key"}) > 0
+        expr: max by (scope) (quorumscale_keys_expiring{job="quorumscale", kind="user_node_key"}) > 0
         for: 1h
         labels: { severity: info }
         annotations:
           summary: "Keys of users' nodes expire within a week ({{ $value }} in total)."
-          action: "Find them with \"nodes list --status expiring\", and ask their users to log in again. See \"Key expiry\" in docs/guides/machines.md."
+          action: "Find them with \"nodes list --status expiring\", and ask their users to log in again. See \"Key expiry\" in docs/guides/machines.md. If the scope is hosted, add --tailnet NAME for each tailnet."
