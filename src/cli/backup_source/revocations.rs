@@ -5,16 +5,17 @@ use crate::cli::table::sanitize;
 #[allow(clippy::disallowed_types, reason = "a backup covers all tailnets")]
 use quorumscale_state::tailnets::AcrossTailnets;
 use quorumscale_state::wording::Wording;
-use quorumscale_state::{AuditRecord, State, Time};
+use quorumscale_state::{State, Time};
 use std::collections::BTreeSet;
 
 /// The operations that take access away, whatever the type of the resource.
-const REVOKING: [&str; 15] = [
+const REVOKING: [&str; 16] = [
     "delete",
     "disable",
     "disallow",
     "disconnect",
     "expire",
+    "lapse",
     "leave",
     "logout",
     "offboard",
@@ -28,27 +29,34 @@ const REVOKING: [&str; 15] = [
 ];
 
 /// The other actions that can take access away, depending on their values.
-const MAY_REVOKE: [&str; 20] = [
+const MAY_REVOKE: [&str; 27] = [
     "account.update",
     "federatedidentity.update",
     "lock.init",
     "lock.update",
+    "logstream.update",
     "node.attributes",
     "node.owner",
     "node.routes",
     "node.tags",
     "oauthclient.update",
+    "policy.rebind",
     "policy.rollback",
     "policy.set",
     "scim.connect",
     "scim.update",
+    "service.update",
     "settings.set",
     "settings.unset",
+    "tailnet.import",
     "user.access",
     "user.end_date",
+    "user.merge",
+    "user.move_provider",
     "user.review",
     "user.role",
     "user.uninvite",
+    "webhook.update",
 ];
 
 /// The audit log entries to repeat, oldest first.
@@ -63,7 +71,7 @@ impl Revocations {
             let Some(earlier) = restored.of_tailnet(tailnet.tailnet_id()) else { continue };
             let known: BTreeSet<_> = earlier.audit().map(|record| (record.id, record.time)).collect();
             let place = tailnet.tailnet().map(|_| format!(" (tailnet {})", tailnet.tailnet_name())).unwrap_or_default();
-            for record in tailnet.audit().filter(|it| may_revoke(it) && !known.contains(&(it.id, it.time))) {
+            for record in tailnet.audit().filter(|it| may_revoke(&it.action) && !known.contains(&(it.id, it.time))) {
                 let sentence = Wording::of(record, tailnet.audit_facts(record.id).as_ref()).description();
                 self.0.insert((record.time, record.id, sanitize(&(sentence + &place))));
             }
@@ -86,7 +94,22 @@ impl Revocations {
     }
 }
 
-fn may_revoke(record: &AuditRecord) -> bool {
-    let operation = record.action.rsplit('.').next().unwrap_or_default();
-    REVOKING.contains(&operation) || MAY_REVOKE.contains(&record.action.as_str())
+fn may_revoke(action: &str) -> bool {
+    let operation = action.rsplit('.').next().unwrap_or_default();
+    REVOKING.contains(&operation) || MAY_REVOKE.contains(&action)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::may_revoke;
+
+    #[test]
+    fn only_actions_that_can_take_access_away_are_listed() {
+        for action in ["apikey.expire", "node.routes.reject", "user.lapse", "policy.rebind", "webhook.update"] {
+            assert!(may_revoke(action), "{action}");
+        }
+        for action in ["user.create", "node.register", "node.routes.approve", "backup.take"] {
+            assert!(!may_revoke(action), "{action}");
+        }
+    }
 }
