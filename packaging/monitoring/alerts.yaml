@@ -242,7 +242,7 @@ groups:
       - alert: QuorumscaleReplicaImpaired
         expr: >-
           max by (kind) (quorumscale_status_problem{job="quorumscale",
-          kind=~"replica-unreachable|replica-unhealthy|behind|outbound|cut-off|other-secret|outside|unstable|stateful-set-quorum"}) == 1
+          kind=~"replica-unreachable|replica-unhealthy|behind|disk-hung|outbound|cut-off|other-secret|outside|unstable|stateful-set-quorum"}) == 1
         for: 3m
         labels: { severity: warning }
         annotations:

@@ -84,6 +84,29 @@ async fn follower_whose_syncs_hang_does_not_count() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn hung_disk_is_found_without_a_write() {
+    let cluster_config = "  slow_sync: 0\n".into();
+    let mut cluster =
+        Cluster::start_with(3, Settings { failing_disks: true, cluster_config, ..Settings::default() }).await;
+    let leader = cluster.leader(1).await;
+    let (victim, other) = (leader % 3 + 1, (leader + 1) % 3 + 1);
+
+    cluster.failing_disk(victim).hang();
+    cluster.status_contains(leader, &format!("replica {victim}: its disk has stopped responding"), true).await;
+    cluster.tolerates(leader, 0).await;
+    assert!(!cluster.passes_health_check(victim) && cluster.passes_health_check(leader));
+
+    cluster.failing_disk(other).hang();
+    eventually("the leader fails its health check", TIMEOUT, || !cluster.passes_health_check(leader)).await;
+
+    for id in [victim, other] {
+        cluster.failing_disk(id).heal();
+    }
+    cluster.healthy().await;
+    cluster.tolerates(leader, 1).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs root for network namespaces"]
 async fn leader_with_only_its_peer_port_hands_over() {
     let cluster = cluster_in_namespaces().await;

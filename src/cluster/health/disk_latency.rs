@@ -1,4 +1,4 @@
-//! Detects a slow disk. Every acknowledged write waits for disk syncs, always including the
+//! Detects a slow or hung disk. Every acknowledged write waits for disk syncs, always including the
 //! leader's.
 
 use metrics::{gauge, histogram};
@@ -14,6 +14,8 @@ const MIN_SAMPLES: usize = 4;
 const RECENT: Duration = Duration::from_secs(30);
 /// A single sync that exceeds the limit by this factor marks the disk as slow, even while it is still running.
 const STUCK: u32 = 4;
+/// A disk that hasn't finished a sync or a probe after this long cannot acknowledge a write in time.
+const HUNG: Duration = Duration::from_secs(5);
 
 /// Measures how long syncs take.
 pub struct SyncLatency {
@@ -26,6 +28,8 @@ pub struct SyncLatency {
 struct RecentSyncs {
     /// When the current sync started, if one is running.
     in_progress: Option<Instant>,
+    /// The same for a probe.
+    probing: Option<Instant>,
     /// When each of the latest syncs ended, and how long it took.
     last: VecDeque<(Instant, Duration)>,
     #[cfg(test)]
@@ -45,6 +49,23 @@ impl SyncLatency {
         let took = started_at.elapsed();
         histogram!("quorumscale_store_sync_seconds").record(took);
         self.ended(Instant::now(), took);
+    }
+
+    /// Runs an idle replica's probe. It delays no write, so it only counts if it hangs.
+    pub fn probe(&self, probe: impl FnOnce()) {
+        self.seen().probing = Some(Instant::now());
+        probe();
+        self.seen().probing = None;
+    }
+
+    /// Returns true if a sync or a probe has been running for several seconds, whatever the threshold for a slow one.
+    pub fn is_hung(&self) -> bool {
+        self.is_hung_at(Instant::now())
+    }
+
+    fn is_hung_at(&self, now: Instant) -> bool {
+        let seen = self.seen();
+        seen.in_progress.or(seen.probing).is_some_and(|since| now.saturating_duration_since(since) >= HUNG)
     }
 
     /// Returns the current sync latency if the disk is slow: the median of recent syncs, or the elapsed time of a stuck
@@ -127,6 +148,17 @@ mod tests {
         assert_eq!(slow.slow_at(now + RECENT), None, "old samples are ignored");
         let (few, now) = syncs(&[700, 900]);
         assert_eq!(few.slow_at(now), None, "there are too few samples");
+    }
+
+    #[test]
+    fn probe_only_counts_while_it_hangs() {
+        let (syncs, _) = syncs(&[]);
+        syncs.probe(|| {
+            let now = Instant::now();
+            assert!(!syncs.is_hung_at(now) && syncs.is_hung_at(now + HUNG));
+            assert_eq!(syncs.slow_at(now + HUNG), None);
+        });
+        assert!(!syncs.is_hung_at(Instant::now() + HUNG));
     }
 
     #[test]

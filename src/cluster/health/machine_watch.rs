@@ -17,6 +17,12 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 const PAUSE: Duration = Duration::from_secs(30);
 const PAUSE_WHEN_LOW: Duration = Duration::from_secs(3);
 
+const DISK_HUNG: &str =
+    "its disk has stopped responding, so it cannot store writes: check the disk, or replace the replica";
+/// A replica with one of these problems cannot store or apply a leader's entries.
+const UNFIT: [Concern; 5] =
+    [Concern::Behind, Concern::DiskHung, Concern::Diverged, Concern::SnapshotTransfer, Concern::Stalled];
+
 /// The task that checks this host and gives up leadership if it is unhealthy.
 pub struct MachineWatch {
     node: Arc<RaftNode>,
@@ -40,6 +46,10 @@ impl MachineWatch {
         let mut not_before = Instant::now();
         loop {
             self.health.check();
+            let is_hung = self.health.is_disk_hung();
+            if self.prober.notes().set(Concern::DiskHung, is_hung.then(|| DISK_HUNG.into())) && is_hung {
+                tracing::warn!("replica {}: {DISK_HUNG}", self.node.id());
+            }
             let (low, cause) =
                 (self.health.is_disk_low(), self.health.reason_not_to_lead().or_else(|| self.isolation()));
             if let Some(cause) = cause.filter(|_| *self.node.leadership().borrow() && Instant::now() >= not_before) {
@@ -68,15 +78,11 @@ impl MachineWatch {
         let voters = self.node.members();
         // A leader that can't store writes or reach its followers is worse than one that can't do outgoing work.
         let is_urgent = self.health.reason_not_to_lead().is_some();
-        let is_healthy = |response: &wire::StatusResponse| {
-            !response.has_problem(Concern::Behind)
-                && !response.problems.iter().any(|problem| ProblemKind::named(&problem.kind).forbids_leading())
-        };
         let eligible = responses.iter().filter_map(|(id, response)| {
             let response = response.as_ref().ok()?;
-            let votes = voters.get(id).is_some_and(|(_, votes)| *votes);
+            let votes = voters.get(id).is_some_and(|(_, votes)| *votes) && !self.node.is_leaving(*id);
             let is_connected = !self.is_withdrawn(*id) && !response.has_problem(Concern::Outbound);
-            let is_eligible = *id != self.node.id() && votes && is_healthy(response) && (is_connected || is_urgent);
+            let is_eligible = *id != self.node.id() && votes && can_lead(response) && (is_connected || is_urgent);
             is_eligible.then_some((is_connected, response.applied, *id))
         });
         let Some((_, _, to)) = eligible.max() else { return };
@@ -85,6 +91,13 @@ impl MachineWatch {
             tracing::warn!("cannot transfer leadership: {reason}");
         }
     }
+}
+
+/// Returns false if a voter would lose the election, or could not commit writes afterward.
+fn can_lead(response: &wire::StatusResponse) -> bool {
+    !response.rolled_back
+        && !UNFIT.into_iter().any(|concern| response.has_problem(concern))
+        && !response.problems.iter().any(|problem| ProblemKind::named(&problem.kind).forbids_leading())
 }
 
 impl wire::StatusResponse {
@@ -104,4 +117,22 @@ impl From<Problem> for wire::Problem {
 /// which the text explains.
 pub fn problem(problem: &wire::Problem) -> Problem {
     Problem { kind: ProblemKind::named(&problem.kind), text: problem.text.clone() }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn successor_must_be_able_to_win_and_to_commit() {
+        let with = |kind: &str| wire::StatusResponse {
+            problems: vec![wire::Problem { kind: kind.into(), text: String::new() }],
+            ..Default::default()
+        };
+        assert!(can_lead(&with("clock-off")));
+        for kind in ["behind", "disk-hung", "disk-slow", "diverged", "snapshot-transfer", "stalled"] {
+            assert!(!can_lead(&with(kind)), "{kind}");
+        }
+        assert!(!can_lead(&wire::StatusResponse { rolled_back: true, ..Default::default() }));
+    }
 }

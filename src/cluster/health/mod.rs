@@ -77,6 +77,10 @@ impl LocalHealth {
         self.space.is_low()
     }
 
+    pub fn is_disk_hung(&self) -> bool {
+        self.syncs.is_hung()
+    }
+
     /// Returns true if the disk has no room for any write.
     pub fn is_disk_full(&self) -> bool {
         !self.space.admits(Urgency::Revocation)
@@ -84,7 +88,7 @@ impl LocalHealth {
 
     /// Returns why another replica should lead instead of this one, if it should.
     pub fn reason_not_to_lead(&self) -> Option<&'static str> {
-        if self.space.is_low() || self.syncs.slow().is_some() {
+        if self.space.is_low() || self.syncs.slow().is_some() || self.syncs.is_hung() {
             return Some("this replica's disk is slow or nearly full");
         }
         self.reach.is_missed().then_some("most other replicas cannot reach this one: open its peer port")

@@ -60,13 +60,13 @@ impl Backlog {
     }
 
     /// Reports the findings, unless a lost quorum or a snapshot transfer already explains them.
-    pub fn publish(&self, quorum: &Quorum, notes: &Notes) {
+    pub fn publish(&self, quorum: &Quorum, notes: &Notes, lacks_disks: bool) {
         quorum.set_behind(self.is_behind);
         let is_unexplained = quorum.is_behind() && notes.get(Concern::SnapshotTransfer).is_none();
         if notes.set(Concern::Behind, is_unexplained.then(|| BEHIND.into())) && is_unexplained {
             tracing::warn!("this replica is not serving clients, because {BEHIND}");
         }
-        let is_stalled = self.are_writes_stalled && !quorum.is_lost();
+        let is_stalled = (self.are_writes_stalled || lacks_disks) && !quorum.is_lost();
         if notes.set(Concern::WritesStalled, is_stalled.then(|| WRITES_STALLED.into())) && is_stalled {
             tracing::warn!("{WRITES_STALLED}");
         }

@@ -4,7 +4,7 @@ use super::ProbeResults;
 use crate::wire::StatusResponse;
 use crate::{Concern, Problem, ProblemKind};
 use quorumscale_state::ReplicaId;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::time::Instant;
@@ -21,6 +21,7 @@ struct Member {
     standstill: Standstill,
     /// When the member began to report that it has handed its clients over.
     stepped_back: Option<Instant>,
+    is_disk_hung: bool,
 }
 
 impl Progress {
@@ -33,6 +34,7 @@ impl Progress {
             let own = leader.and_then(|leader| position(status.id, status.applied, leader));
             member.standstill.update(own, leader.and_then(|leader| leader.committed), now.into_std());
             member.stepped_back = status.has_problem(Concern::Behind).then_some(member.stepped_back.unwrap_or(now));
+            member.is_disk_hung = status.has_problem(Concern::DiskHung);
             members.insert(ReplicaId(status.id), member);
         }
     }
@@ -55,6 +57,14 @@ impl Progress {
     /// Returns since when a member has been too far behind to serve clients.
     pub fn stepped_back(&self, id: ReplicaId) -> Option<std::time::Instant> {
         self.members().get(&id)?.stepped_back.map(Instant::into_std)
+    }
+
+    /// Returns true if hung disks leave too few voters to store a write. Without a write, the log doesn't show that.
+    pub fn lacks_disks(&self, voters: &BTreeSet<ReplicaId>) -> bool {
+        let members = self.members();
+        let responding = voters.iter().filter_map(|id| members.get(id));
+        let (hung, working): (Vec<&Member>, Vec<&Member>) = responding.partition(|member| member.is_disk_hung);
+        !hung.is_empty() && 2 * working.len() <= voters.len()
     }
 
     fn members(&self) -> MutexGuard<'_, BTreeMap<ReplicaId, Member>> {

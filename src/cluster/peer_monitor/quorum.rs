@@ -178,7 +178,8 @@ impl QuorumWatch {
                 () = self.node.stopping().cancelled() => return,
                 last_contact = self.poll_leader(&mut backlog) => last_contact,
             };
-            backlog.publish(&self.quorum, self.prober.notes());
+            let lacks_disks = self.prober.progress.lacks_disks(&self.node.voters());
+            backlog.publish(&self.quorum, self.prober.notes(), lacks_disks);
             last_contact
                 .into_iter()
                 .for_each(|at| self.quorum.record_contact(at, self.node.timing().allow(TIMEOUT, 4)));

@@ -58,12 +58,14 @@ impl Cluster {
         self.replica.quorum.is_behind()
     }
 
-    /// Fails if this replica is behind or writes time out, which neither heartbeats nor reads reveal.
+    /// Fails if this replica is behind, its disk hangs or writes time out, which neither heartbeats nor reads reveal.
     pub fn check_progress(&self) -> Result<(), Unavailable> {
         if self.is_behind() {
             return Err(Unavailable::Behind(self.id()));
         }
-        self.replica.notes.get(Concern::WritesStalled).map_or(Ok(()), |text| Err(Unavailable::Refused(text)))
+        let notes = &self.replica.notes;
+        let hung = || notes.get(Concern::DiskHung).map(|text| format!("replica {}: {text}", self.id()));
+        notes.get(Concern::WritesStalled).or_else(hung).map_or(Ok(()), |text| Err(Unavailable::Refused(text)))
     }
 
     /// Returns every member with its peer address.

@@ -24,6 +24,8 @@ pub enum Concern {
     CutOff,
     Delegation,
     Differs,
+    /// A sync doesn't return, so this replica cannot acknowledge writes.
+    DiskHung,
     DiskLow,
     DiskSlow,
     /// Replicas have committed different log entries.
@@ -112,6 +114,7 @@ impl Concern {
         match self {
             Self::Behind
             | Self::ClientPort
+            | Self::DiskHung
             | Self::Diverged
             | Self::Outbound
             | Self::OpenFiles

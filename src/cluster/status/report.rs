@@ -107,7 +107,8 @@ impl StatusReporter {
             // Such a replica still votes and stores the log, and it reports the cause itself.
             let waits_at_entry = reports(Concern::Stalled);
             let has_diverged = responses.get(id).into_iter().flatten().any(is_on_other_side);
-            if has_diverged || reports(Concern::SnapshotTransfer) || (reports(Concern::Behind) && !waits_at_entry) {
+            let cannot_store = reports(Concern::DiskHung) || reports(Concern::SnapshotTransfer);
+            if has_diverged || cannot_store || (reports(Concern::Behind) && !waits_at_entry) {
                 member.healthy = false;
             } else if member.healthy && has_quorum && !waits_at_entry && self.node.is_leaving(*id) {
                 member.healthy = false;

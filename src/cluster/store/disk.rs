@@ -274,6 +274,14 @@ impl Disk {
         }
     }
 
+    /// Blocks until the disk has stored a write that changes nothing.
+    pub fn probe(&self) {
+        // No data is at stake, and the next real write reports a failing disk.
+        if let Some(Err(error)) = self.mark.as_ref().map(SyncMarker::rewrite) {
+            tracing::debug!(%error, "cannot probe the disk");
+        }
+    }
+
     /// Returns all rows of a family with `from <= key < to`, in order. With `to` as `None`, there
     /// is no upper bound.
     pub fn scan(&self, family: ColumnFamily, from: &[u8], to: Option<&[u8]>) -> Rows<'_> {

@@ -7,9 +7,13 @@ use crate::raft::types::TypeConfig;
 use openraft::storage::IOFlushed;
 use std::io;
 use std::sync::Arc;
-use std::sync::mpsc::{Receiver, Sender, channel};
+use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::thread::JoinHandle;
+use std::time::Duration;
 use tokio::sync::oneshot;
+
+/// How often an idle replica probes its disk, so that a hang is reported before a write depends on that disk.
+const PROBE_INTERVAL: Duration = Duration::from_secs(10);
 
 /// A job for the thread: a write that waits for a sync, or the request to stop.
 pub enum SyncJob {
@@ -122,8 +126,15 @@ async fn run_simulated(
 
 fn run(disk: &Disk, syncs: &SyncLatency, jobs: &Receiver<SyncJob>) {
     let mut waiting = Vec::new();
-    while let Ok(first) = jobs.recv() {
-        waiting.push(first);
+    loop {
+        match jobs.recv_timeout(PROBE_INTERVAL) {
+            Ok(first) => waiting.push(first),
+            Err(RecvTimeoutError::Timeout) => {
+                syncs.probe(|| disk.probe());
+                continue;
+            }
+            Err(RecvTimeoutError::Disconnected) => return,
+        }
         waiting.extend(jobs.try_iter());
         METERS.sync_writes.record(waiting.len() as f64);
         syncs.time(|| disk.sync());

@@ -3,7 +3,7 @@
 //!
 //! A write-ahead log whose end is missing looks the same as a shorter one. Data is synced before it
 //! is acknowledged, and after each sync the database's sequence number is written to this file. The
-//! file itself is only synced when the database is opened. So after a power failure it may have a
+//! file itself is only synced at the start and while idle. So after a power failure it may have a
 //! lower number than was synced, but never a higher one.
 
 use std::fs::{File, OpenOptions};
@@ -36,6 +36,14 @@ impl SyncMarker {
         self.set(sequence);
         self.file.sync_all()?;
         File::open(dir)?.sync_all()
+    }
+
+    /// Writes the same content again and syncs it, which needs a response from the disk but no free space.
+    pub fn rewrite(&self) -> io::Result<()> {
+        let mut bytes = [0; 8 + CHECKSUM];
+        self.file.read_exact_at(&mut bytes, 0)?;
+        self.file.write_all_at(&bytes, 0)?;
+        self.file.sync_data()
     }
 
     /// Records that everything up to this sequence number is synced.
@@ -74,6 +82,7 @@ mod tests {
         assert_eq!(nothing, None);
         mark.set(7);
         mark.set(8);
+        mark.rewrite().unwrap();
         assert_eq!(SyncMarker::open(dir.path()).unwrap().1, Some(8));
         mark.file.write_all_at(&[1], 3).unwrap();
         assert_eq!(SyncMarker::open(dir.path()).unwrap().1, None);
