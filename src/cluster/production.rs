@@ -5,6 +5,7 @@
 
 use crate::Cluster;
 use futures::future::BoxFuture;
+use quorumscale_state::generation::{self, Takeover};
 use quorumscale_state::restoration::{self, CopyStatus};
 use quorumscale_util::live::Live;
 
@@ -12,6 +13,11 @@ impl Cluster {
     /// Returns the status of the whole cluster, on any tailnet's handle.
     pub fn copy_status(&self) -> CopyStatus {
         restoration::status(&self.root_view())
+    }
+
+    /// Returns the restore or recovery that created the whole cluster, on any tailnet's handle.
+    pub fn takeover(&self) -> Option<Takeover> {
+        generation::takeover(&self.root_view())
     }
 
     /// Returns true if this replica may act on other systems.

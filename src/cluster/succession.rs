@@ -6,16 +6,15 @@
 //!
 //! Only a cluster that is confirmed as production makes claims.
 
-use crate::calls::{Call, CallError};
+use crate::Cluster;
+use crate::calls::Call;
 use crate::keys::store::KeyStore;
-use crate::peer_monitor::{Quorum, set_replaced};
+use crate::peer_monitor::{Quorum, replaced_at, set_replaced};
 use crate::raft::node::RaftNode;
-use crate::status::notes::Notes;
-use crate::{Cluster, Concern};
 use futures::future::join_all;
 use quorumscale_state::generation::{self, Generation};
 use quorumscale_state::restoration::RestorationEdit;
-use quorumscale_state::{Command, SecretHash};
+use quorumscale_state::{Command, SecretHash, Time};
 use serde::{Deserialize, Serialize};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -43,32 +42,30 @@ pub(crate) struct Succession {
     node: Arc<RaftNode>,
     quorum: Arc<Quorum>,
     keys: Arc<KeyStore>,
-    notes: Arc<Notes>,
     highest_seen: AtomicU64,
     /// Describes the shared resource at which a newer copy was found.
     lost: OnceLock<String>,
 }
 
-/// Notifies another member that a newer copy exists. That member may be unable to reach the owner record.
+/// Exchanges the resource at which a newer copy was found, if any. A member may be unable to reach the owner record.
 #[derive(Serialize, Deserialize)]
 struct StepAside {
-    resource: String,
+    resource: Option<String>,
 }
 
 impl Call for StepAside {
     const NAME: &str = "step-aside";
-    type Response = ();
+    type Response = Option<String>;
 }
 
 impl Succession {
-    pub fn new(node: &Arc<RaftNode>, quorum: &Arc<Quorum>, keys: &Arc<KeyStore>, notes: &Arc<Notes>) -> Self {
+    pub fn new(node: &Arc<RaftNode>, quorum: &Arc<Quorum>, keys: &Arc<KeyStore>) -> Self {
         Self {
             node: node.clone(),
             quorum: quorum.clone(),
             keys: keys.clone(),
-            notes: notes.clone(),
             highest_seen: AtomicU64::new(0),
-            lost: OnceLock::new(),
+            lost: replaced_at(&node.options().data_dir).map(OnceLock::from).unwrap_or_default(),
         }
     }
 
@@ -89,25 +86,20 @@ impl Succession {
         };
         let Some(theirs) = parse_record(record).filter(is_authentic) else { return };
         self.highest_seen.fetch_max(theirs.number, Ordering::Relaxed);
-        if generation::is_older(&self.node.feed().view(), &theirs) {
+        let view = self.node.feed().view();
+        // A follower may only be missing the command that assigned its cluster's generation.
+        let is_overtaken = self.node.is_leader()
+            && view.server_keys().is_some_and(|keys| keys.cluster_id != theirs.cluster)
+            && generation::is_overtaken(&view, &theirs, Time::cluster_now());
+        if is_overtaken || generation::is_older(&view, &theirs) {
             self.step_aside(resource);
         }
     }
 
-    fn step_aside(&self, resource: &str) {
-        if self.lost.set(resource.into()).is_err() {
-            return;
+    pub fn step_aside(&self, resource: &str) {
+        if self.lost.set(resource.into()).is_ok() {
+            set_replaced(&self.node, &self.quorum, resource);
         }
-        if self.node.options().stateful_set.is_none() {
-            return set_replaced(&self.node, &self.quorum, resource);
-        }
-        // A removed pod would discard its data, which may be newer than the backup.
-        let note = format!(
-            "a restored cluster has taken over {resource}, so this pod no longer acts on other systems. Save its data \
-             with \"backup save FILE --stale\", then scale the StatefulSet to zero"
-        );
-        tracing::error!("{note}");
-        self.notes.set(Concern::Outside, Some(note));
     }
 
     fn sign(&self, carrier: Carrier, Generation { number, cluster }: &Generation) -> Option<String> {
@@ -187,20 +179,34 @@ pub async fn assign_generation(cluster: &Cluster) -> Result<(), crate::WriteErro
     cluster.submit(Default::default(), command).await.map(drop)
 }
 
-/// Makes all members step aside once one has. Returns when all of them have received the message.
+/// Makes all members step aside once one has. Returns when all of them have.
 pub async fn inform_members(cluster: &Cluster) {
+    serve_members(cluster);
+    while !(cluster.replica.succession.is_superseded() && consult_members(cluster).await) {
+        cluster.metronome().tick(INFORM_INTERVAL).await;
+    }
+}
+
+/// Responds to [`consult_members`] from now on.
+pub fn serve_members(cluster: &Cluster) {
     let succession = cluster.replica.succession.clone();
     cluster.serve_call(move |StepAside { resource }| {
-        succession.step_aside(&resource);
-        Some(())
-    });
-    loop {
-        cluster.metronome().tick(INFORM_INTERVAL).await;
-        let Some(resource) = cluster.replica.succession.lost.get().cloned() else { continue };
-        let request = StepAside { resource };
-        let calls: Vec<_> = cluster.peer_addresses().into_iter().map(|(id, _)| cluster.call(id, &request)).collect();
-        if !join_all(calls).await.contains(&Err(CallError::Unreachable)) {
-            return;
+        if let Some(resource) = resource {
+            succession.step_aside(&resource);
         }
+        Some(succession.lost.get().cloned())
+    });
+}
+
+/// Makes this replica and each member that responds step aside if either has. Returns true if all members responded.
+pub async fn consult_members(cluster: &Cluster) -> bool {
+    let succession = &cluster.replica.succession;
+    let request = StepAside { resource: succession.lost.get().cloned() };
+    let others = cluster.peer_addresses().into_iter().filter(|(id, _)| *id != cluster.id());
+    let calls: Vec<_> = others.map(|(id, _)| cluster.call(id, &request)).collect();
+    let responses = join_all(calls).await;
+    for resource in responses.iter().flatten().flatten() {
+        succession.step_aside(resource);
     }
+    responses.iter().all(Result::is_ok)
 }

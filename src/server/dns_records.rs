@@ -9,6 +9,7 @@ use quorumscale_config::{Config, LiveConfig};
 use quorumscale_dns::provider::{DnsProvider, ProviderError};
 use quorumscale_dns::server_name::ServerName;
 use quorumscale_state::{LeaseHolder, ReplicaId, generation};
+use quorumscale_util::backoff::Backoff;
 use quorumscale_util::outbound::is_private;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -31,8 +32,9 @@ pub async fn run(cluster: Cluster, config: LiveConfig) {
             succession::until_ready(cluster).await;
             // An old replica must also step aside if it never becomes the leader.
             let check_at_start = async {
+                let mut backoff = Backoff::new(INTERVAL, RETRY);
                 while read_owner(cluster, &provider, &name).await.is_err() {
-                    tokio::time::sleep(RETRY).await;
+                    backoff.pause().await;
                 }
             };
             tokio::join!(check_at_start, maintain(cluster, &provider, &name));
@@ -41,13 +43,10 @@ pub async fn run(cluster: Cluster, config: LiveConfig) {
     .await;
 }
 
-/// Reads the owner record, if the records are managed.
-pub async fn check_owner(cluster: &Cluster, config: &Config) {
-    if let (Some(provider), name) = managed_name(config)
-        && let Err(error) = read_owner(cluster, &provider, &name).await
-    {
-        tracing::warn!("cannot read the owner of {name}: {error}");
-    }
+/// Reads the owner record, if the records are managed. Returns false if that fails, which the leader reports.
+pub async fn check_owner(cluster: &Cluster, config: &Config) -> bool {
+    let (Some(provider), name) = managed_name(config) else { return true };
+    read_owner(cluster, &provider, &name).await.is_ok()
 }
 
 fn managed_name(config: &Config) -> (Option<DnsProvider>, String) {

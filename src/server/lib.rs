@@ -118,6 +118,7 @@ async fn serve(mut config: Config) -> Result<(), StartError> {
     let sockets = sockets::Sockets::open(&config, &stop)?;
     let name_server = name_server::NameServerSockets::open(&config)?;
 
+    let had_data = quorumscale_cluster::has_data(&config.data_dir);
     let cluster = if config.cluster.stateful_set.is_some() {
         let started = stateful_set::start(&config, &sockets, signals.wait(&[])).await?;
         let Some(cluster) = started else { return Ok(()) };
@@ -142,6 +143,9 @@ async fn serve(mut config: Config) -> Result<(), StartError> {
         .with_virtual_ip_check(|ip| quorumscale_client_access::check_virtual_ip(ip).err().map(|e| e.to_string()))
         .with_provider_check(identity_providers::check(cluster.tailnet(), None));
     let live = start_settings(&settings, &cluster, &stop).await;
+    if had_data {
+        ownership::check_at_start(&cluster, &live).await;
+    }
     let relay = relay::RelayParts::new(&config, &cluster)?;
     let derp_map = relay_maps::start(&live, &cluster, &stop).await?;
 

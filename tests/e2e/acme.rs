@@ -104,6 +104,22 @@ async fn http01_certificate_is_shared_by_replicas() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn copy_orders_no_certificate_until_it_is_confirmed() {
+    let pebble = Pebble::start(DAY).await;
+    let root = pebble.root().await;
+    let mut cluster = cluster(1, &pebble, "HTTP-01").await;
+    wait_for_warning(&cluster, 1, "port 80 of every address").await;
+    crate::disaster_recovery::replace_with_copy(&mut cluster).await;
+    let orders = pebble.orders();
+    pebble.set_addresses(NAME, &[cluster.address(1)]).await;
+    cluster.signal(1, "HUP");
+    tokio::time::sleep(Duration::from_secs(4)).await;
+    assert_eq!(pebble.orders(), orders);
+    cluster.cli(1, "cluster confirm --force");
+    wait_for_certificate(&cluster, &[1], &root, &[]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn new_leader_resumes_order_and_renews() {
     let pebble = Pebble::start(Duration::from_secs(45)).await;
     let root = pebble.root().await;

@@ -5,6 +5,8 @@ mod confirmation;
 mod generations;
 mod succession;
 
+pub use confirmation::replace_with_copy;
+
 use super::setup::{JOIN_TIMEOUT, Machines};
 use crate::support::minio::{ACCESS_KEY_ID, BUCKET, Minio, SECRET_ACCESS_KEY};
 use crate::support::{Cluster, Process, Settings, Tailscaled, eventually, eventually_some};

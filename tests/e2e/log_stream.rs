@@ -110,6 +110,22 @@ fn set_splunk(cluster: &Cluster, url: &str) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn copy_holds_back_the_stream_until_it_is_confirmed() {
+    let mut cluster = Cluster::start(1).await;
+    let collector = Collector::allowed_by(&cluster).await;
+    cluster.cli(1, &set_splunk(&cluster, &collector.url));
+    caught_up(&cluster, 1).await;
+    crate::disaster_recovery::replace_with_copy(&mut cluster).await;
+    cluster.create_user(1, "alice");
+    let entry = *expected_ids(&cluster, 1).last().expect("an entry");
+    tokio::time::sleep(Duration::from_secs(3)).await;
+    assert!(!collector.ids().contains(&entry));
+    assert!(!status(&cluster, 1)["lastError"].to_string().contains("held back"), "waiting is not a failed attempt");
+    cluster.cli(1, "cluster confirm --force");
+    eventually("the entry arrives", TIMEOUT, || collector.ids().contains(&entry)).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn collector_misses_nothing_when_leader_dies() {
     let mut cluster = Cluster::start(3).await;
     let collector = Collector::allowed_by(&cluster).await;

@@ -32,6 +32,20 @@ async fn busy_server_gets_each_invitation_once_across_a_failover() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn copy_holds_back_email_until_it_is_confirmed() {
+    let (mut cluster, server) = (Cluster::start(1).await, MailServer::start().await);
+    cluster.cli(1, &server.setup);
+    crate::disaster_recovery::replace_with_copy(&mut cluster).await;
+    cluster.cli(1, "users invite alice --email alice@example.com");
+    cluster.refuses(1, "users test-email bob@example.com", "held back");
+    tokio::time::sleep(Duration::from_secs(2)).await;
+    assert_eq!(server.count("RCPT TO"), 0);
+    assert!(!cluster.cli(1, "users emails").contains("held back"), "waiting is not a failed attempt");
+    cluster.cli(1, "cluster confirm --force");
+    eventually("the invitation arrives", TIMEOUT, || server.count("RCPT TO:<alice@") == 1).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn test_email_reports_the_mail_servers_response() {
     let (cluster, server) = (Cluster::start(1).await, MailServer::start().await);
     let fails = |address: &str, expected: &str| {

@@ -250,6 +250,20 @@ async fn restore_starts_refresh_grace_period() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn copy_holds_back_refreshes_until_it_is_confirmed() {
+    let provider = Provider::start().await;
+    let mut cluster = start(1, provider.config(GROUPS)).await;
+    assert_eq!(sign_in(&cluster, 1, &provider, "carol").await.status, 302);
+    crate::disaster_recovery::replace_with_copy(&mut cluster).await;
+    provider.change("carol", "disabled").await;
+    let is_refused = || cluster.cli(1, "users roles").contains("must log in by");
+    tokio::time::sleep(Duration::from_secs(4)).await;
+    assert!(!is_refused(), "the copy should not use production's token");
+    cluster.cli(1, "cluster confirm --force");
+    eventually("carol is asked to log in", TIMEOUT, is_refused).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn login_does_not_undo_users_disable() {
     let provider = Provider::start().await;
     let cluster = start(1, provider.config(GROUPS)).await;

@@ -30,6 +30,9 @@ pub(super) fn status(answer: &ClusterAnswer, style: TableStyle, program: &str) -
     if let Some(id) = status.preferred_leader {
         text += &format!("\nPreferred leader: replica {id}\n");
     }
+    if let Some(generation) = answer.generation.filter(|number| *number > 0) {
+        text += &format!("\nGeneration: {generation} (restored or recovered)\n");
+    }
     if let Some(backup) = &status.backup {
         text += &format!("\n{}\n", super::backup_status::last_backup(backup));
         text += &super::backup_status::advice(backup, program);

@@ -146,8 +146,7 @@ impl Writer<'_> {
     }
 
     fn is_responsible(&self) -> bool {
-        let has_left = self.archiver.quorum.is_removed() || self.archiver.source.succession.is_superseded();
-        !has_left && (!self.is_bucket() || self.archiver.node.is_leader())
+        !self.archiver.quorum.is_removed() && (!self.is_bucket() || self.archiver.node.is_leader())
     }
 
     fn update(&self, change: impl FnOnce(&mut Destination)) {
@@ -182,7 +181,7 @@ impl Writer<'_> {
 
     /// Writes one chain, and returns when the next one should start.
     async fn write_chain(&self) -> Result<(), BackupError> {
-        self.storage.check_owner(&self.archiver.source.succession).await;
+        self.storage.check_owner(&self.archiver.source.succession).await?;
         let (key, started) = (self.schedule.key.load()?, self.archiver.source.now());
         let (view, manifest) = self.archiver.source.current().await?;
         let start = Position { index: view.index(), time: started.max(view.clock()) };

@@ -85,9 +85,6 @@ impl Keeper {
 
     /// Saves a backup to each destination. A failure of one does not affect the other.
     pub async fn save(&mut self) {
-        for storage in Storage::of_schedule(&self.schedule) {
-            storage.check_owner(&self.source.succession).await;
-        }
         let now = self.source.now();
         // Retries during an outage of the bucket must not rotate the older files out of the directory.
         let is_recent = |newest: &SavedBackup| now < newest.time + self.schedule.interval / 10 * 9;
@@ -173,6 +170,7 @@ impl Keeper {
     }
 
     async fn save_to_directory(&self, path: PathBuf, now: Time) -> Result<(), BackupError> {
+        Storage::Directory(path.clone()).check_owner(&self.source.succession).await?;
         let saved = self.write(&path, &self.names.at(now), self.schedule.key.load()?).await?;
         log(&saved);
         let directory = BackupDirectory::new(path.clone(), self.names.clone());
@@ -189,6 +187,9 @@ impl Keeper {
     async fn save_to_bucket(&mut self, now: Time) -> Result<(), BackupError> {
         let (name, key) = (self.names.at(now), self.schedule.key.load()?);
         let BackupSchedule { keep, interval, .. } = self.schedule;
+        if let Some(location) = &self.schedule.s3 {
+            Storage::bucket(location)?.check_owner(&self.source.succession).await?;
+        }
         let file = self.write(&self.source.options().data_dir.join(OUTGOING), &name, key.clone()).await?;
         let Some(bucket) = self.bucket()? else { return Ok(()) };
         log(&bucket.store(&name, &file.path, &key).await?);

@@ -95,10 +95,6 @@ impl BackupSource {
 
     /// Returns a view with every write that was acknowledged before the call, and its manifest.
     pub(crate) async fn current(&self) -> Result<(Arc<State>, Manifest), BackupError> {
-        // A pod that has stepped aside still has a quorum.
-        if self.succession.is_superseded() {
-            return Err(crate::Unavailable::Removed(self.node.id()).into());
-        }
         let view = self.reader.linearizable().await?;
         let keyring = self.keys.keyring().ok_or(BackupError::NotReady)?;
         let manifest =

@@ -4,7 +4,7 @@
 use crate::keys::secret::Secret;
 use crate::keys::{Keyring, KeysError};
 use quorumscale_state::restoration::CopyStatus;
-use quorumscale_state::{Row, ServerKeys, State, generation};
+use quorumscale_state::{Row, ServerKeys, State, Time, generation};
 
 /// Why the state can't be given a new cluster ID.
 #[derive(Debug, thiserror::Error)]
@@ -41,7 +41,8 @@ pub fn renew(
         "generation",
     ];
     let stays = |row: &Row| !about_members.contains(&Row::kind(&row.key));
-    let rows = state.rows().filter(stays).chain(status.row()).chain([generation::pending_row(state)]).map(|row| {
+    let pending = generation::pending_row(state, Time::cluster_now());
+    let rows = state.rows().filter(stays).chain(status.row()).chain([pending]).map(|row| {
         let value = match Row::kind(&row.key) {
             "server_keys" => keys.clone(),
             _ => row.value.unwrap_or_default(),

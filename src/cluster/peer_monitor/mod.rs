@@ -25,7 +25,7 @@ mod standby;
 pub use probe::{ProbeError, ProbeResult, ProbeResults, Prober, probe};
 pub use quorum::{Quorum, QuorumWatch, TIMEOUT};
 pub use reach::Reachability;
-pub use removal::{removal_marker, removal_notice, set_removed, set_replaced, was_removed};
+pub use removal::{removal_marker, removal_notice, replaced_at, set_removed, set_replaced, was_removed};
 
 use crate::raft::leader_transfer::Handover;
 use crate::raft::node::RaftNode;

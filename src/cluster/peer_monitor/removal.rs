@@ -6,6 +6,8 @@ use std::path::{Path, PathBuf};
 
 /// The start of the notice for a replica whose whole cluster was replaced.
 const REPLACED: &str = "a restored cluster has taken over";
+/// Follows the resource in that notice.
+const CONSEQUENCE: &str = ", so replica ";
 
 /// Returns the path of the file that marks a removed replica's data. Replica IDs are never reused, so the marker stays
 /// valid.
@@ -16,6 +18,12 @@ pub fn removal_marker(data_dir: &Path) -> PathBuf {
 /// Returns true if this data directory is marked as belonging to a removed replica.
 pub fn was_removed(data_dir: &Path) -> bool {
     removal_marker(data_dir).exists()
+}
+
+/// Returns the resource that a newer cluster has taken over, if this data directory is marked by [`set_replaced`].
+pub fn replaced_at(data_dir: &Path) -> Option<String> {
+    let marker = std::fs::read_to_string(removal_marker(data_dir)).ok()?;
+    Some(marker.strip_prefix(REPLACED)?.rsplit_once(CONSEQUENCE)?.0.trim_start().into())
 }
 
 /// Returns the message for administrators about a removed replica.
@@ -42,9 +50,10 @@ pub fn removal_notice(node: &RaftNode) -> String {
 pub fn set_removed(node: &RaftNode, quorum: &Quorum) {
     if quorum.remove() {
         node.raft().runtime_config().elect(false);
-        match node.options().stateful_set {
-            Some(_) => tracing::info!("{}", removal_notice(node)),
-            None => tracing::error!("{}", removal_notice(node)),
+        // A removed pod rejoins automatically.
+        match node.options().stateful_set.is_some() && replaced_at(&node.options().data_dir).is_none() {
+            true => tracing::info!("{}", removal_notice(node)),
+            false => tracing::error!("{}", removal_notice(node)),
         }
         let path = removal_marker(&node.options().data_dir);
         if let Err(error) = std::fs::write(&path, removal_notice(node) + "\n") {
@@ -59,10 +68,14 @@ pub fn set_removed(node: &RaftNode, quorum: &Quorum) {
 /// Like [`set_removed`], for a replica whose whole cluster was replaced by the new owner of `resource`.
 pub fn set_replaced(node: &RaftNode, quorum: &Quorum, resource: &str) {
     let marker = removal_marker(&node.options().data_dir);
+    let stop = match node.options().stateful_set {
+        Some(_) => "scale the StatefulSet to zero, unless this pod rejoins a recovered cluster in it",
+        None => "stop this replica",
+    };
     let notice = format!(
-        "{REPLACED} {resource}, so replica {} no longer serves clients. Its data may be newer than the backup: save \
-         it with \"backup save FILE --stale\", then stop this replica. To return to this data instead, restore that \
-         file with --production",
+        "{REPLACED} {resource}{CONSEQUENCE}{} no longer serves clients. Its data may be newer than the backup: save \
+         it with \"backup save FILE --stale\", then {stop}. To return to this data instead, restore that file with \
+         --production",
         node.id()
     );
     // `set_removed` writes the file again, and reports a failure.

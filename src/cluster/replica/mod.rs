@@ -144,7 +144,7 @@ impl Replica {
         let writer = Arc::new(Writer::new(&node, &quorum, &clocks, &health, &release_gate));
         let reader = Arc::new(Reader::new(&node, &quorum));
 
-        let succession = Arc::new(Succession::new(&node, &quorum, &keys, &notes));
+        let succession = Arc::new(Succession::new(&node, &quorum, &keys));
         let backup_source = Arc::new(BackupSource::new(&node, &clocks, &keys, &reader, &succession));
         let backups = Arc::new(ScheduledBackups::new(&backup_source, &notes));
         let local_status = Arc::new(LocalStatus::new(&node, &clocks, &keys, &health, &history, &notes, &backups));

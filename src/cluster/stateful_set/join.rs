@@ -7,7 +7,7 @@ use super::survey::{MajorityLost, Survey};
 use super::{StatefulSet, volume};
 use crate::keys::secret::{SecretSlot, Secrets};
 use crate::peer::{ANY_REPLICA, Listener, PeerTls};
-use crate::peer_monitor::was_removed;
+use crate::peer_monitor::{replaced_at, was_removed};
 use crate::recover::{RecoverError, Recovery, Survivors};
 use crate::replica::initial_state::remove_bootstrap_marker;
 use crate::store::{StoredReplica, has_data};
@@ -102,7 +102,11 @@ impl Joiner<'_> {
         let data_dir = &self.options.data_dir;
         let recovery = volume::take_recovery_request(data_dir).map_err(io_error(data_dir))?;
         let path = data_dir.clone();
-        let read = move || if was_removed(&path) { Ok(None) } else { StoredReplica::read(&path) };
+        // The data of a replaced cluster may be newer than that of its successor.
+        let read = move || match was_removed(&path) && replaced_at(&path).is_none() {
+            true => Ok(None),
+            false => StoredReplica::read(&path),
+        };
         let stored = boxed::spawn_blocking(read).await.map_err(std::io::Error::other);
         if let Some(stored) = stored.map_err(io_error(data_dir))??
             && self.is_current(&stored).await?

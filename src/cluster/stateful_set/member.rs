@@ -5,7 +5,7 @@ use super::reconcile::Reconciler;
 use super::size::Size;
 use super::{StatefulSet, volume};
 use crate::keys::store::KeyStore;
-use crate::peer_monitor::{Prober, Quorum, set_removed};
+use crate::peer_monitor::{Prober, Quorum, replaced_at, set_removed};
 use crate::raft::node::RaftNode;
 use crate::read::Reader;
 use crate::replica::Replica;
@@ -148,8 +148,9 @@ impl Member {
         let started_at = Instant::now();
         let reason = loop {
             tokio::time::sleep(CHECK_INTERVAL).await;
-            self.check_without_quorum().await;
-            if self.quorum.is_removed() {
+            let is_obsolete = self.check_without_quorum().await;
+            // The pod of a replaced cluster keeps its data, unless the other pods belong to the successor.
+            if is_obsolete || self.quorum.is_removed() && replaced_at(&self.node.options().data_dir).is_none() {
                 break "its replica was removed";
             }
             if volume::is_recovery_requested(&self.node.options().data_dir) {
@@ -164,16 +165,20 @@ impl Member {
     }
 
     /// Asks the other pods why there is no quorum. The members that this replica knows may all have been replaced.
-    async fn check_without_quorum(&self) {
-        if !self.quorum.is_lost() {
-            return self.note(Concern::StatefulSetQuorum, None);
+    /// Returns true if this replica can never be a member again.
+    async fn check_without_quorum(&self) -> bool {
+        if !self.quorum.is_lost() && !self.quorum.is_removed() {
+            self.note(Concern::StatefulSetQuorum, None);
+            return false;
         }
         let survey = self.client.survey(self.describe()).await;
         let view = self.node.feed().view();
-        if survey.is_obsolete(self.node.id(), view.server_keys().map(|keys| &**keys)) {
+        let is_obsolete = survey.is_obsolete(self.node.id(), view.server_keys().map(|keys| &**keys));
+        if is_obsolete {
             set_removed(&self.node, &self.quorum);
         }
         self.note(Concern::StatefulSetQuorum, survey.majority_lost().map(|lost| lost.to_string()));
+        is_obsolete
     }
 
     fn note(&self, concern: Concern, note: Option<String>) {

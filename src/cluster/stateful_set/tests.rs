@@ -285,6 +285,26 @@ async fn lost_majority_waits_for_recovery() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn replaced_pod_stops_serving_and_keeps_its_data() {
+    let mut pods = Pods::started(1).await;
+    pods.at(0).replica.succession.step_aside("the name");
+    // A removed pod would have restarted without its data by now.
+    tokio::time::sleep(Duration::from_secs(3)).await;
+    assert!(pods.at(0).is_removed());
+    pods.stop(0).await;
+    pods.start(0);
+    let mut started = pods.running[&0].cluster.clone();
+    let has_started = async { started.wait_for(Option::is_some).await.is_ok() };
+    assert!(tokio::time::timeout(crate::testing::TIMEOUT, has_started).await.unwrap());
+    assert!(pods.at(0).is_removed() && !pods.at(0).is_production());
+    assert!(pods.volume(0).join("store").exists() && !pods.volume(0).join(volume::PREVIOUS).exists());
+    let notice = pods.at(0).status().await.outside.unwrap();
+    assert!(notice.contains("taken over the name") && notice.contains("StatefulSet"), "{notice}");
+    drop(started);
+    pods.stop_all().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn recovery_is_refused_while_there_is_a_quorum() {
     let mut pods = Pods::started(3).await;
     let cluster_id = pods.at(0).status().await.cluster_id;

@@ -5,6 +5,7 @@
 
 use crate::apply::{Edited, Transaction};
 use crate::audit::event::Subject;
+use crate::generation::Takeover;
 use crate::table::{AbsenceClock, AbsentSince, OfflineAlerts};
 #[allow(clippy::disallowed_types, reason = "an outage affects all tailnets")]
 use crate::tailnets::AcrossTailnets;
@@ -50,9 +51,11 @@ pub fn has_clients(state: &State) -> bool {
     state.sessions().any(|session| state.node(session.node).is_some_and(|node| !node.ingress))
 }
 
-/// Returns true if a node has not been seen since a recent restore, and may still be looking for the old cluster.
-pub fn is_awaited(state: &State, node: &Node, now: Time) -> bool {
-    restoration::latest(state).is_some_and(|it| node.last_seen <= Some(it.time) && now < it.time + AWAITED_FOR)
+/// Returns true if a node has not been seen since a recent restore, recovery or confirmation, and may still be looking
+/// for the old cluster. `takeover` is that of the whole cluster.
+pub fn is_awaited(state: &State, takeover: Option<Takeover>, node: &Node, now: Time) -> bool {
+    let moved = restoration::latest(state).map(|it| it.time).max(takeover.map(|it| it.time));
+    moved.is_some_and(|time| node.last_seen <= Some(time) && now < time + AWAITED_FOR)
 }
 
 /// Returns true if [`AbsenceEdit::KeepEphemeral`] would change anything.

@@ -11,7 +11,7 @@
 //!   smaller range or `ipPool`, allocation continues in the middle of the longest run of free addresses. Addresses that
 //!   were assigned manually or at random are not known, so reserve any that matter.
 //! - **Old replicas step aside** when they find a newer [`generation`]. They keep their data, and `cluster status` on
-//!   them shows the next step. Pods of a StatefulSet only stop acting on other systems, so stop them yourself.
+//!   them shows the next step.
 
 use crate::apply::{Edited, Transaction};
 use crate::node::addresses::to_bits;
@@ -51,7 +51,8 @@ impl CopyStatus {
     /// Returns a description of the work that is held back, and the next step.
     pub fn warning(self) -> Option<String> {
         const HELD_BACK: &str = "It serves the clients that reach it, but holds back DNS changes, the virtual IP, \
-            certificate orders, webhooks, email, the log stream, token refreshes, and backups outside of data_dir";
+            certificate orders, webhooks, email, the log stream, backups outside of data_dir, and the token refreshes \
+            that detect disabled users";
         match self {
             Self::Confirmed => None,
             Self::Unconfirmed => Some(format!(
@@ -176,6 +177,7 @@ impl RestorationEdit {
                 CopyStatus::Unconfirmed => {
                     let cluster = txn.server_keys().map(|keys| keys.cluster_id.clone()).unwrap_or_default();
                     txn.delete::<CopyStatusTable>(&());
+                    generation::confirm(txn);
                     Ok(Edited::audited(Done::Nothing, "cluster.confirm", cluster.as_str(), ""))
                 }
             },
@@ -260,6 +262,7 @@ pub(crate) fn reconcile(txn: &mut Transaction, command: Option<&Command>) {
 
 /// Adjusts the stored times after cluster time was moved back.
 pub(crate) fn rewind(txn: &mut Transaction) {
+    generation::rewind(txn);
     let Some(old) = latest(txn) else { return };
     let now = txn.now();
     txn.put::<RestorationTable>((), Restoration { time: old.time.min(now), data_time: old.data_time.min(now), ..old });

@@ -4,6 +4,23 @@ use super::*;
 use crate::webhooks::receiver::{ALLOW_LOOPBACK, Receiver};
 use std::path::Path;
 
+/// Saves a backup of a cluster with one replica, and deletes its data. Returns the command that restores it.
+fn save_and_lose(cluster: &mut Cluster) -> String {
+    let backup = format!("{} --key-file {}", cluster.dir().join("saved.snapshot").display(), cluster.file("key", KEY));
+    cluster.cli(1, &format!("backup save {backup}"));
+    cluster.kill(1);
+    std::fs::remove_dir_all(cluster.replica_dir(1).join("data")).expect("the data can be removed");
+    format!("backup restore {backup} --force")
+}
+
+/// Replaces a cluster that has one replica with an unconfirmed copy.
+pub async fn replace_with_copy(cluster: &mut Cluster) {
+    let restore = save_and_lose(cluster);
+    cluster.cli(1, &restore);
+    cluster.start_replica(1);
+    cluster.healthy().await;
+}
+
 /// Replaces a cluster that has a webhook and a backup directory with a copy, in which a user is then created. Returns
 /// the output of the restore too.
 async fn restored_copy(shared: &Path, flags: &str) -> (Cluster, Receiver, String) {
@@ -11,15 +28,10 @@ async fn restored_copy(shared: &Path, flags: &str) -> (Cluster, Receiver, String
     let receiver = crate::webhooks::subscribe(&cluster, "--events userCreated").await;
     let directory = shared.display();
     cluster.cli(1, &format!("settings set cluster.backup.key {KEY} cluster.backup.directory {directory}"));
-    let (file, key) = (cluster.dir().join("saved.snapshot"), cluster.dir().join("saved.key"));
-    std::fs::write(&key, KEY).expect("a key file");
-    let backup = format!("{} --key-file {}", file.display(), key.display());
-    cluster.cli(1, &format!("backup save {backup}"));
-    cluster.kill(1);
-    std::fs::remove_dir_all(cluster.replica_dir(1).join("data")).expect("the data can be removed");
+    let restore = save_and_lose(&mut cluster);
     std::fs::remove_dir_all(shared).expect("the old cluster's backups can be removed");
 
-    let output = cluster.cli(1, &format!("backup restore {backup} --force {flags}"));
+    let output = cluster.cli(1, &format!("{restore} {flags}"));
     cluster.start_replica(1);
     cluster.healthy().await;
     cluster.create_user(1, "alice");
@@ -48,6 +60,10 @@ async fn held_back_work_starts_when_the_copy_is_confirmed() {
     eventually("a backup is saved to the shared directory", TIMEOUT, is_shared).await;
     assert!(!cluster.cli(1, "cluster status").contains("holds back"));
     assert!(cluster.cli(1, "audit list").contains("cluster.confirm"));
+    eventually("the status shows the generation", TIMEOUT, || {
+        cluster.cli(1, "cluster status").contains("Generation: ")
+    })
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

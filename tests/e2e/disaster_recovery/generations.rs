@@ -21,18 +21,31 @@ fn back_up(cluster: &Cluster) -> String {
     format!("cluster snapshot restore {flags} --force --production")
 }
 
-/// Replaces a running replica's data, and returns the generation of the new cluster.
-async fn restore_on(cluster: &mut Cluster, id: u64, restore: &str) -> u64 {
+/// Stops a running replica, and replaces its data.
+fn replace_data(cluster: &mut Cluster, id: u64, restore: &str) {
     cluster.kill(id);
     for part in ["store", "snapshots"] {
         std::fs::remove_dir_all(cluster.replica_dir(id).join("data").join(part)).expect("the data can be removed");
     }
-    let before = generations(cluster, id);
     cluster.cli(id, restore);
+}
+
+/// Replaces a running replica's data, confirms the new cluster if necessary, and returns its generation.
+async fn restore_on(cluster: &mut Cluster, id: u64, restore: &str) -> u64 {
+    let before = generations(cluster, id);
+    replace_data(cluster, id, restore);
     cluster.start_replica(id);
     cluster.healthy().await;
+    if !restore.contains("--production") {
+        cluster.cli(id, "cluster confirm --force");
+    }
     let added = || generations(cluster, id).into_iter().find(|number| !before.contains(number));
     eventually_some("the copy records its generation", TIMEOUT, added).await
+}
+
+async fn refuses_key(address: std::net::Ipv4Addr, server: &[u8; 32], revoked: &str) {
+    let result = Machine::new("intruder").register(address, server, revoked).await;
+    assert!(!result.is_ok_and(|registered| registered.accepted()), "{address} accepts the revoked key");
 }
 
 /// Starts replicas 2 and 3, which are a majority of an old cluster, and checks that they refuse `revoked`.
@@ -40,10 +53,16 @@ async fn old_replicas_step_aside(cluster: &mut Cluster, server: &[u8; 32], revok
     cluster.start_replica(2);
     cluster.start_replica(3);
     let notice = format!("a restored cluster has taken over {resource}");
+    // Replica 2 can always read a record, so it must not serve at any time.
+    let deadline = std::time::Instant::now() + TIMEOUT;
+    while !cluster.log(2).contains(&notice) {
+        refuses_key(cluster.address(2), server, revoked).await;
+        assert!(std::time::Instant::now() < deadline, "expected {notice:?}: {}", cluster.log(2));
+        tokio::time::sleep(Duration::from_millis(20)).await;
+    }
     for id in [2, 3] {
         eventually("the old replica steps aside", TIMEOUT, || cluster.log(id).contains(&notice)).await;
-        let result = Machine::new("intruder").register(cluster.address(id), server, revoked).await;
-        assert!(!result.is_ok_and(|registered| registered.accepted()), "replica {id} accepts the revoked key");
+        refuses_key(cluster.address(id), server, revoked).await;
     }
 }
 
@@ -113,9 +132,42 @@ async fn later_restore_outranks_one_whose_clock_was_ahead() {
     let mut cluster = Cluster::start_with(1, Settings { clocks: true, ..Settings::default() }).await;
     let restore = back_up(&cluster);
     cluster.set_clock(1, DAY as i64);
-    let ahead = restore_on(&mut cluster, 1, &restore).await;
+    // The server's clock is the one that is ahead.
+    let ahead = restore_on(&mut cluster, 1, &restore.replace(" --production", "")).await;
     assert!(ahead > jiff::Timestamp::now().as_second() as u64 + DAY / 2);
     cluster.set_clock(1, 0);
     assert_eq!(restore_on(&mut cluster, 1, &restore).await, ahead + 1);
     cluster.create_user(1, "alice");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn copy_that_starts_late_steps_aside_for_a_later_restore() {
+    let mut cluster = Cluster::start(1).await;
+    let restore = back_up(&cluster);
+    let other = cluster.start_spare().await;
+    replace_data(&mut cluster, 1, &restore);
+    // Generations count whole seconds.
+    tokio::time::sleep(Duration::from_secs(1)).await;
+    let newer = restore_on(&mut cluster, other, &restore).await;
+    let server_url = |id| format!("server_url: {}", cluster.url(id));
+    cluster.reconfigure(1, &server_url(1), &server_url(other));
+    cluster.start_replica(1);
+    let has_stepped_aside = || cluster.log(1).contains("a restored cluster has taken over");
+    eventually("the earlier restore steps aside", TIMEOUT, has_stepped_aside).await;
+    cluster.create_user(other, "alice");
+    assert_eq!(cluster.status(other).expect("a status")["generation"], newer);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn nothing_is_written_to_storage_whose_owner_is_unknown() {
+    let (cluster, shared) = (Cluster::start(1).await, tempfile::tempdir().expect("a directory"));
+    let owners = shared.path().join("owners");
+    std::fs::write(&owners, "").expect("a file in place of the directory");
+    let directory = shared.path().display();
+    cluster.cli(1, &format!("settings set cluster.backup.key {KEY} cluster.backup.directory {directory}"));
+    let is_reported = || cluster.status(1).is_some_and(|it| it["backup"]["failures"].to_string().contains("owners"));
+    eventually("the status reports the failure", TIMEOUT, is_reported).await;
+    assert_eq!(std::fs::read_dir(shared.path()).expect("a directory").count(), 1);
+    std::fs::remove_file(owners).expect("the file can be removed");
+    eventually("the archive starts", TIMEOUT, || shared.path().join("changes").exists()).await;
 }

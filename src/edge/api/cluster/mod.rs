@@ -26,7 +26,7 @@ use quorumscale_admin::{cluster, formats};
 use quorumscale_cluster::WriteContext;
 use quorumscale_cluster::{ClusterStatus, Concern, Rotation, Verification, archive};
 use quorumscale_state::restoration::CopyStatus;
-use quorumscale_state::{Replica, ReplicaId, Time};
+use quorumscale_state::{Replica, ReplicaId, Time, generation};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
@@ -177,6 +177,10 @@ pub struct ClusterAnswer {
     /// Whether the cluster is a rehearsal, which cannot be confirmed.
     #[serde(default)]
     pub rehearsal: bool,
+    /// The number that orders the copies of the cluster, which is 0 for an original. Absent until a copy is confirmed,
+    /// and in a hosted tailnet.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub generation: Option<u64>,
     /// The reason and the remedy, if new clients cannot connect to the server URL.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub joins_fail: Option<String>,
@@ -250,6 +254,7 @@ async fn status(
         stranded: quorumscale_state::restoration::stranded(&view).count(),
         unconfirmed: copy != CopyStatus::Confirmed,
         rehearsal: copy == CopyStatus::Rehearsal,
+        generation: generation::current(&view).filter(|_| options.cluster.tailnet().is_default()).map(|it| it.number),
         joins_fail: options.cluster.reported(Concern::JoinsFail),
         joins_degraded: options.cluster.reported(Concern::JoinsDegraded),
         server_url: options.server_url.get(),

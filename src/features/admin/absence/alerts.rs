@@ -48,7 +48,8 @@ impl Watch {
             if is_online != unwatched.remove(&node.id) {
                 continue;
             }
-            if !is_found && !view.is_online(node.id) && absence::is_awaited(&view, node, options.cluster.now()) {
+            let is_awaited = || absence::is_awaited(&view, options.cluster.takeover(), node, options.cluster.now());
+            if !is_found && !view.is_online(node.id) && is_awaited() {
                 continue;
             }
             // The node may have connected and left between two rounds.

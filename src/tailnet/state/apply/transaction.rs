@@ -2,9 +2,11 @@
 
 use super::undo_log::UndoLog;
 use crate::bookkeeping::{Clock, Counters};
+use crate::generation::{self, Takeover};
 use crate::node::session::session_range;
 use crate::node::{former_names, names, routes};
 use crate::people::operators::Operators;
+use crate::restoration::{self, CopyStatus};
 use crate::table::{
     ClockTable, CountersTable, Nodes, RefreshTokens, RowKey, Sessions, Table, stored_key, stored_value,
 };
@@ -41,6 +43,10 @@ pub(crate) struct Transaction<'a> {
     pub offboarded: Option<UserId>,
     /// The changes that other tailnets have yet to follow.
     pub share_events: Vec<sharing::ShareEvent>,
+    /// The status of the whole cluster before this command, also in a hosted tailnet.
+    pub copy_status: CopyStatus,
+    /// The restore or recovery that created the whole cluster, also in a hosted tailnet.
+    pub takeover: Option<Takeover>,
     hosted_writes: Vec<Write>,
     hosted_changes: HostedChanges,
 }
@@ -114,6 +120,7 @@ impl<'a> Transaction<'a> {
     pub fn begin(state: &'a mut State, index: u64, time: Time, format: u32) -> Self {
         let clock = state.tables.clock.get(&()).map_or(Clock::default(), |clock| **clock).next(index, time, format);
         let (undo, written, touched) = Default::default();
+        let (copy_status, takeover) = (restoration::status(state), generation::takeover(state));
         let mut txn = Self {
             state,
             undo,
@@ -127,6 +134,8 @@ impl<'a> Transaction<'a> {
             merged: Vec::new(),
             offboarded: None,
             share_events: Vec::new(),
+            copy_status,
+            takeover,
             hosted_writes: Vec::new(),
             hosted_changes: Vec::new(),
         };

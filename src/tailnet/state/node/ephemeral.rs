@@ -24,7 +24,7 @@ pub(crate) fn expire(txn: &mut Transaction, due: Vec<NodeId>) {
     for id in due {
         let may_be_running = txn.node(id).is_some_and(|node| {
             let left_with_others = outage.zip(node.last_seen).is_some_and(|(start, seen)| seen <= start + SAME_OUTAGE);
-            left_with_others || absence::is_awaited(txn, node, now)
+            left_with_others || absence::is_awaited(txn, txn.takeover, node, now)
         });
         if has_rules && may_be_running { keep(txn, id) } else { node::apply::remove(txn, id) }
     }

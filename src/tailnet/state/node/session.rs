@@ -192,9 +192,10 @@ fn close(txn: &mut Transaction, session: SessionId) {
         return;
     }
     let Some(node) = txn.node(session.node).cloned() else { return };
-    // A session from a backup shows only that the node was online when the backup was saved.
-    let saved = restoration::latest(txn).map(|restoration| restoration.data_time);
-    let last_seen = saved.filter(|saved| opened <= *saved && txn.has_current_rules()).unwrap_or(txn.now());
+    // A session from a backup or a lost cluster shows only that the node was online at the end of that data.
+    let saved = [restoration::latest(txn).map(|it| it.data_time), txn.takeover.map(|it| it.data_time)];
+    let saved = saved.into_iter().flatten().find(|saved| opened <= *saved);
+    let last_seen = saved.filter(|_| txn.has_current_rules()).unwrap_or(txn.now());
     let idle_since = node.ephemeral.then(|| txn.leader_time());
     txn.put::<Nodes>(node.id, Node { last_seen: Some(last_seen), idle_since, ..Node::clone(&node) });
 }

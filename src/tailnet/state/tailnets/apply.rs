@@ -121,6 +121,7 @@ pub(super) fn prepare(
     change: Step,
 ) -> Result<(Done, State, Writes), Refused> {
     let mut txn = Transaction::begin(&mut state, root.index(), root.now(), root.command_format());
+    (txn.copy_status, txn.takeover) = (root.copy_status, root.takeover);
     // An idle tailnet cannot distinguish a clock jump from a gap between its commands.
     if let Some(history) = root.tables.clock_history.get(&()) {
         txn.put::<table::ClockHistoryTable>((), clock::ClockHistory::clone(history));

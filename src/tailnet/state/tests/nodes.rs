@@ -248,12 +248,29 @@ fn ephemeral_node_survives_a_restore_that_other_clients_find_first() {
         world.ok(Command::CloseSessionsOf { replica: ReplicaId(1), incarnation: 1 });
         assert_eq!(world.get(job).last_seen, Some(saved));
         let is_awaited = |days: u64| {
-            absence::is_awaited(&world.state, world.get(job), world.now + Duration::from_secs(days * 24 * 3600))
+            absence::is_awaited(&world.state, None, world.get(job), world.now + Duration::from_secs(days * 24 * 3600))
         };
         assert_eq!([is_awaited(0), is_awaited(1)], [true, false]);
         world.open(server, 3);
         assert_kept_until_it_returns(&mut world, job, server);
     }
+}
+
+#[test]
+fn recovered_cluster_waits_for_clients_from_its_confirmation() {
+    use quorumscale_state::restoration::{CopyStatus, RestorationEdit};
+    let (mut world, job, server) = job_and_server();
+    let (lost, source) = (world.now, world.state.clone());
+    world.become_copy(&source, CopyStatus::Unconfirmed);
+    world.wait(3 * 24 * 3600);
+    world.edit(Command::Restoration(RestorationEdit::Confirm)).unwrap();
+    world.wait(15);
+    world.ok(Command::CloseSessionsOf { replica: ReplicaId(1), incarnation: 1 });
+    assert_eq!(world.get(job).last_seen, Some(lost));
+    let takeover = quorumscale_state::generation::takeover(&world.state);
+    assert!(absence::is_awaited(&world.state, takeover, world.get(server), world.now));
+    world.open(server, 3);
+    assert_kept_until_it_returns(&mut world, job, server);
 }
 
 #[test]

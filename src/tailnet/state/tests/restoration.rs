@@ -28,13 +28,25 @@ fn every_copy_but_a_rehearsal_can_be_confirmed() {
     }
 }
 
-/// Returns a copy of `source` that has no generation yet. Its clock is that of a new world.
-fn copy_of(source: &World, status: CopyStatus) -> World {
+impl World {
+    /// Turns this world into a copy of `source` that is created now, and has no generation yet.
+    pub(super) fn become_copy(&mut self, source: &State, status: CopyStatus) {
+        let rows = status.row().into_iter().chain([generation::pending_row(source, self.now)]);
+        self.rows.extend(rows.map(|row| (row.key, row.value.unwrap())));
+        self.state = State::load(self.rows.clone()).unwrap();
+    }
+}
+
+/// Returns a copy of `source` that is created `delay` seconds after the start of a new world.
+fn copy_after(source: &World, status: CopyStatus, delay: u64) -> World {
     let mut world = World::with(settings());
-    let rows = status.row().into_iter().chain([generation::pending_row(&source.state)]);
-    world.rows.extend(rows.map(|row| (row.key, row.value.unwrap())));
-    world.state = State::load(world.rows.clone()).unwrap();
+    world.wait(delay);
+    world.become_copy(&source.state, status);
     world
+}
+
+fn copy_of(source: &World, status: CopyStatus) -> World {
+    copy_after(source, status, 0)
 }
 
 fn assign_generation(world: &mut World, highest_seen: u64) -> Option<u64> {
@@ -49,13 +61,31 @@ fn generation_orders_siblings_and_survives_a_wrong_clock() {
     for status in [CopyStatus::Unconfirmed, CopyStatus::Rehearsal] {
         assert_eq!(assign_generation(&mut copy_of(&original, status), 7), None);
     }
-    let [mut first, mut second, mut behind] = [(); 3].map(|()| copy_of(&original, CopyStatus::Confirmed));
-    second.wait(3600);
+    let [mut first, mut second, mut behind] =
+        [0, 3600, 0].map(|delay| copy_after(&original, CopyStatus::Confirmed, delay));
     let (earlier, later) = (assign_generation(&mut first, 0).unwrap(), assign_generation(&mut second, 0).unwrap());
     assert!(0 < earlier && earlier < later, "the clock should order siblings that share nothing");
     assert_eq!(assign_generation(&mut first, later), Some(earlier), "an older copy must not catch up");
     assert_eq!(assign_generation(&mut behind, later), Some(later + 1));
     assert_eq!(assign_generation(&mut copy_of(&second, CopyStatus::Confirmed), 0), Some(later + 1));
+}
+
+#[test]
+fn confirmation_orders_copies_even_if_one_starts_late() {
+    let original = World::with(settings());
+    let mut newer = copy_after(&original, CopyStatus::Confirmed, 60);
+    assign_generation(&mut newer, 0);
+    let newer = generation::current(&newer.state).unwrap();
+    let is_overtaken = |world: &World| generation::is_overtaken(&world.state, &newer, world.now);
+    let [mut late, mut unconfirmed] = [CopyStatus::Confirmed, CopyStatus::Unconfirmed].map(|it| copy_of(&original, it));
+    assert!(!is_overtaken(&late), "a number from the future shows a wrong clock");
+    late.wait(3600);
+    unconfirmed.wait(3600);
+    assert!(is_overtaken(&late) && !is_overtaken(&unconfirmed));
+    assert!(assign_generation(&mut late, 0) < Some(newer.number), "the start must not count without a record either");
+
+    unconfirmed.edit(Command::Restoration(RestorationEdit::Confirm)).unwrap();
+    assert!(!is_overtaken(&unconfirmed) && assign_generation(&mut unconfirmed, 0) > Some(newer.number));
 }
 
 #[test]

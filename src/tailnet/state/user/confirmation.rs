@@ -8,6 +8,7 @@ use super::allow_lists;
 use crate::apply::Transaction;
 use crate::credential::console;
 use crate::index::Indexes;
+use crate::restoration::CopyStatus;
 use crate::table::{Confirmations, Users};
 use crate::{Command, Role, State, Time, User, UserId, people, settings};
 use serde::{Deserialize, Serialize};
@@ -79,6 +80,15 @@ impl Confirmation {
     /// Leaves the user only the time in which they are warned.
     pub(super) fn shorten(&mut self, state: &State) {
         self.deadline = self.deadline.min(state.clock() + notice(period(state)));
+    }
+
+    /// Keeps the deadline ahead of the warning, unless the user has been warned or the deadline was shortened.
+    fn postpone(&mut self, now: Time, period: Duration) {
+        let is_regular = self.stage == Stage::Current && self.confirmed + period <= self.deadline;
+        if is_regular && self.confirmed + period - notice(period) <= now {
+            self.deadline = now + 2 * notice(period);
+            self.confirmed = self.deadline - period;
+        }
     }
 
     fn stage_at(&self, now: Time, period: Duration) -> (Stage, Option<Time>) {
@@ -168,6 +178,11 @@ fn review(txn: &mut Transaction, id: UserId, edit: impl FnOnce(&mut Confirmation
     edit(&mut record, txn);
     record.handover = record.handover.filter(|_| is_stranded(txn, &user));
     record.is_excluded = record.is_excluded && !allow_lists::admit(txn, &user, &record);
+    // A copy holds back the refreshes that would confirm the user.
+    let would_refresh = txn.refresh_token(id).is_some_and(|token| token.grace.is_none() && !token.is_inconclusive);
+    if would_refresh && txn.copy_status != CopyStatus::Confirmed {
+        record.postpone(now, period);
+    }
     (record.stage, record.due) = record.stage_at(now, period);
 
     let has_lapsed = matches!(record.stage, Stage::Lapsed(_));

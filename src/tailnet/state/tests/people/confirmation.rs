@@ -69,6 +69,26 @@ fn only_a_conclusive_refresh_confirms() {
 }
 
 #[test]
+fn deadline_waits_while_a_copy_holds_back_refreshes() {
+    use quorumscale_state::restoration::{CopyStatus, RestorationEdit};
+    let mut world = World::new();
+    let (id, without_token) = (carol(&mut world), log_in(&mut world, "2", "dave", "dave@example.com").id);
+    refresh(&mut world, id, false);
+    let source = world.state.clone();
+    world.become_copy(&source, CopyStatus::Unconfirmed);
+    for days in [40, 7, 20] {
+        advance(&mut world, days * DAY);
+        assert!(!is_disabled(&world, id) && world.state.login_deadline(id).is_none());
+        assert!(is_disabled(&world, without_token));
+    }
+    world.edit(Command::Restoration(RestorationEdit::Confirm)).unwrap();
+    advance(&mut world, 13 * DAY);
+    assert!(!is_disabled(&world, id));
+    advance(&mut world, DAY);
+    assert_eq!(world.state.lapse(id), Some(Lapse::Unconfirmed));
+}
+
+#[test]
 fn period_starts_at_the_upgrade() {
     let mut world = World::with_format(settings(), PREVIOUS_FORMAT);
     let id = carol(&mut world);

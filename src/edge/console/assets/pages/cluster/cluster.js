@@ -114,6 +114,7 @@ function details(status) {
     ["Preferred leader", settingLink("cluster.preferred_leader", preferred)],
     status.pods && ["Membership", "Pods join automatically. To add some, raise the StatefulSet's number of replicas."],
     ["Cluster ID", h("span", { class: "mono" }, status.cluster_id)],
+    status.generation ? ["Generation", h("span", { class: "mono" }, String(status.generation))] : undefined,
     ["Reported by", `Replica ${status.answered_by}`],
   ]);
 }
