@@ -246,7 +246,13 @@ async fn serve(mut config: Config) -> Result<(), StartError> {
     spawn_cancellable(&stop, event_recorder::run(cluster.clone(), journal));
     spawn_cancellable(&stop, quorumscale_diagnostics::allocator::give_back_regularly());
     let stop_access = stop.child_token();
-    let access = quorumscale_client_access::run(cluster.clone(), config.clone(), live.clone(), stop_access.clone());
+    let access = quorumscale_client_access::run(
+        cluster.clone(),
+        config.clone(),
+        live.clone(),
+        join_check::probe_handshake,
+        stop_access.clone(),
+    );
     let access = boxed::spawn(supervised_until(stop_access.clone(), access));
     if let PolicySource::File(Some(path)) = &config.policy {
         let data_dir = config.data_dir.clone();

@@ -161,3 +161,18 @@ async fn probes_find_a_blocked_stun_port_and_an_mtu_black_hole() {
     let is_withdrawn = || lan.status(1)["warnings"].to_string().contains("replica 3: its client port was withdrawn");
     eventually("the client port is withdrawn", 2 * TIMEOUT, is_withdrawn).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root for network namespaces"]
+async fn replica_that_fails_the_noise_handshake_is_withdrawn() {
+    let cluster = cluster_in_namespaces().await;
+    let leader = cluster.leader(1).await;
+    let victim = leader % 3 + 1;
+    let rule = "-p tcp --dport 8080 -m string --algo bm --string /ts2021 -j REJECT --reject-with tcp-reset";
+    cluster.network().shell(victim, &format!("iptables -w -A INPUT {rule}"));
+    let problem = format!("replica {victim}: its client port was withdrawn");
+    cluster.status_contains(leader, &problem, true).await;
+
+    cluster.network().heal();
+    cluster.status_contains(leader, &problem, false).await;
+}

@@ -38,7 +38,7 @@ mod successor;
 mod verdict;
 
 pub use host::check_virtual_ip;
-pub use probes::endpoint::PROBE_TLS;
+pub use probes::endpoint::{Handshake, PROBE_TLS};
 pub use probes::reachable_replicas;
 pub use resolver::lookup;
 pub use successor::exchange_claims;
@@ -63,7 +63,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(25);
 const IDLE_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Runs until `stop`, and then releases the virtual IP. `file` is the configuration that the listeners were opened with.
-pub async fn run(cluster: Cluster, file: Config, config: LiveConfig, stop: CancellationToken) {
+pub async fn run(cluster: Cluster, file: Config, config: LiveConfig, handshake: Handshake, stop: CancellationToken) {
     let (publish, readiness) = watch::channel(None);
     let holder = holder::Holder::new(cluster.clone(), host::Listener::of(&file), config.clone(), publish);
     let liveness = liveness::Liveness::default();
@@ -72,7 +72,7 @@ pub async fn run(cluster: Cluster, file: Config, config: LiveConfig, stop: Cance
         tokio::join!(
             liveness.follow(&cluster),
             orphans::run(&cluster, host::Listener::of(&file)),
-            probes::run(&cluster, &file, &config),
+            probes::run(&cluster, &file, &config, handshake),
             successor::watch(&cluster, &config),
             assigner::run(&cluster, &liveness),
             resolver::run(cluster.metronome(), config.clone(), resolved),

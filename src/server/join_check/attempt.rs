@@ -1,6 +1,7 @@
 //! Connects to one address as a new client does, up to the end of the Noise handshake.
 
 use base64::prelude::{BASE64_STANDARD, Engine};
+use futures::future::BoxFuture;
 use http::{Request, Response, StatusCode, header};
 use http_body_util::{BodyExt, Limited};
 use hyper::body::Incoming;
@@ -9,14 +10,14 @@ use quorumscale_client_access::PROBE_TLS;
 use quorumscale_cluster::succession::IDENTITY_HEADER;
 use quorumscale_config::ServerUrl;
 use quorumscale_control::Initiator;
-use quorumscale_state::Time;
+use quorumscale_state::{State, Time};
 use quorumscale_tailcfg::{MachineKey, PrivateKey};
 use quorumscale_util::http_client::{ConnectionGuard, Stream, exchange};
 use quorumscale_util::tls::{TrustStore, check_validity};
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::ParsedCertificate;
 use std::fmt::Display;
-use std::io::ErrorKind;
+use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
 use std::sync::LazyLock;
 use std::time::Duration;
@@ -68,26 +69,25 @@ pub struct Attempt<'a> {
     pub identity: &'a str,
 }
 
-struct Reply {
-    response: Response<Incoming>,
-    certificates: Vec<CertificateDer<'static>>,
-    _connection: ConnectionGuard,
-}
+type Certificates = Vec<CertificateDer<'static>>;
 
 impl Attempt<'_> {
     pub async fn run(self) -> Result<Trust, Failure> {
         let steps = async {
             // The key comes first, because the certificate of another server is not this cluster's problem.
             let trust = self.verify(&self.fetch_key().await?)?;
-            self.shake_hands().await.map(|()| trust)
+            let (stream, _) = self.connect().await?;
+            shake_hands(stream, self.authority(), self.server_key).await.map(|()| trust)
         };
         timeout(TIMEOUT, steps).await.map_err(|_| unreachable("no response"))?
     }
 
     /// Checks the server's key, and returns its certificates.
-    async fn fetch_key(&self) -> Result<Vec<CertificateDer<'static>>, Failure> {
-        let reply = self.send(Request::get(format!("/key?v={CAPABILITY_VERSION}"))).await?;
-        let (head, body) = reply.response.into_parts();
+    async fn fetch_key(&self) -> Result<Certificates, Failure> {
+        let (stream, certificates) = self.connect().await?;
+        let request = Request::get(format!("/key?v={CAPABILITY_VERSION}"));
+        let (response, _connection) = send(stream, self.authority(), request).await?;
+        let (head, body) = response.into_parts();
         if [StatusCode::BAD_GATEWAY, StatusCode::GATEWAY_TIMEOUT].contains(&head.status) {
             return Err(Failure::Gateway(head.status));
         }
@@ -104,7 +104,7 @@ impl Attempt<'_> {
             head.headers.get(IDENTITY_HEADER).is_some_and(|it| it.as_bytes() != self.identity.as_bytes());
         match keys["publicKey"].as_str() == Some(&self.server_key.to_string()) {
             true if is_other_copy => Err(Failure::OtherCopy),
-            true => Ok(reply.certificates),
+            true => Ok(certificates),
             false => Err(unreachable("another server responds there")),
         }
     }
@@ -120,26 +120,7 @@ impl Attempt<'_> {
         Ok(verified.map_or(Trust::UnknownIssuer, |()| Trust::Trusted))
     }
 
-    async fn shake_hands(&self) -> Result<(), Failure> {
-        let initiator = Initiator::new(&PrivateKey::generate(), &self.server_key.0, CAPABILITY_VERSION);
-        let request = Request::post("/ts2021")
-            .header(header::UPGRADE, "tailscale-control-protocol")
-            .header(header::CONNECTION, "upgrade")
-            .header(header::CONTENT_LENGTH, 0)
-            .header("X-Tailscale-Handshake", BASE64_STANDARD.encode(&initiator.initiation));
-        let reply = self.send(request).await?;
-        match reply.response.status() {
-            StatusCode::SWITCHING_PROTOCOLS => {}
-            StatusCode::SERVICE_UNAVAILABLE => return Err(Failure::NotReady),
-            status => return Err(Failure::Upgrade(format!("the upgrade at /ts2021 returned {status}"))),
-        }
-        let failed = |error: &dyn Display| Failure::Upgrade(format!("the handshake failed: {error}"));
-        let upgraded = hyper::upgrade::on(reply.response).await.map_err(|error| failed(&error))?;
-        initiator.connect(TokioIo::new(upgraded)).await.map(drop).map_err(|error| failed(&error))
-    }
-
-    /// Sends a request on a new connection.
-    async fn send(&self, request: http::request::Builder) -> Result<Reply, Failure> {
+    async fn connect(&self) -> Result<(Box<dyn Stream>, Certificates), Failure> {
         let connected = timeout(CONNECT_TIMEOUT, TcpStream::connect(self.address)).await;
         let tcp = connected.map_err(|_| unreachable("connection timed out"))?.map_err(|error| match error.kind() {
             ErrorKind::ConnectionRefused | ErrorKind::HostUnreachable => unreachable(error.kind()),
@@ -152,16 +133,57 @@ impl Attempt<'_> {
         } else {
             (Vec::new(), Box::new(tcp))
         };
-        let authority = self.url.as_str().split_once("://").map_or("", |(_, authority)| authority);
-        let request = request.header(header::HOST, authority).header(header::USER_AGENT, "quorumscale-probe");
-        let request = request.body(String::new()).map_err(unreachable)?;
-        let (response, connection) = exchange(stream, request).await.map_err(unreachable)?;
-        Ok(Reply { response, certificates, _connection: connection })
+        Ok((stream, certificates))
+    }
+
+    fn authority(&self) -> &str {
+        self.url.as_str().split_once("://").map_or("", |(_, authority)| authority)
     }
 
     fn name(&self) -> Result<ServerName<'static>, Failure> {
         self.url.host().to_owned().try_into().map_err(unreachable)
     }
+}
+
+/// Completes a handshake for the probes between replicas. A replica that is not ready passes, because it already
+/// steers clients to the others.
+pub fn probe_handshake(stream: Box<dyn Stream>, authority: String, view: &State) -> BoxFuture<'static, io::Result<()>> {
+    let server_key = view.server_keys().map(|keys| keys.noise_public);
+    Box::pin(async move {
+        let Some(server_key) = server_key else { return Ok(()) };
+        match shake_hands(stream, &authority, server_key).await {
+            Ok(()) | Err(Failure::NotReady) => Ok(()),
+            Err(failure) => Err(io::Error::other(failure)),
+        }
+    })
+}
+
+async fn shake_hands(stream: Box<dyn Stream>, authority: &str, server_key: MachineKey) -> Result<(), Failure> {
+    let initiator = Initiator::new(&PrivateKey::generate(), &server_key.0, CAPABILITY_VERSION);
+    let request = Request::post("/ts2021")
+        .header(header::UPGRADE, "tailscale-control-protocol")
+        .header(header::CONNECTION, "upgrade")
+        .header(header::CONTENT_LENGTH, 0)
+        .header("X-Tailscale-Handshake", BASE64_STANDARD.encode(&initiator.initiation));
+    let (response, _connection) = send(stream, authority, request).await?;
+    match response.status() {
+        StatusCode::SWITCHING_PROTOCOLS => {}
+        StatusCode::SERVICE_UNAVAILABLE => return Err(Failure::NotReady),
+        status => return Err(Failure::Upgrade(format!("the upgrade at /ts2021 returned {status}"))),
+    }
+    let failed = |error: &dyn Display| Failure::Upgrade(format!("the handshake failed: {error}"));
+    let upgraded = hyper::upgrade::on(response).await.map_err(|error| failed(&error))?;
+    initiator.connect(TokioIo::new(upgraded)).await.map(drop).map_err(|error| failed(&error))
+}
+
+async fn send(
+    stream: Box<dyn Stream>,
+    authority: &str,
+    request: http::request::Builder,
+) -> Result<(Response<Incoming>, ConnectionGuard), Failure> {
+    let request = request.header(header::HOST, authority).header(header::USER_AGENT, "quorumscale-probe");
+    let request = request.body(String::new()).map_err(unreachable)?;
+    exchange(stream, request).await.map_err(unreachable)
 }
 
 pub fn unreachable(reason: impl Display) -> Failure {

@@ -6,6 +6,8 @@
 mod attempt;
 mod verdict;
 
+pub use attempt::probe_handshake;
+
 use attempt::{Attempt, Failure, Trust};
 use futures::future::join_all;
 use quorumscale_cluster::calls::Call;

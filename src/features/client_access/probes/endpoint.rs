@@ -1,9 +1,9 @@
 //! Sends one probe. Each uses a new connection, because firewalls often let established ones continue.
 
-use futures::future::select_ok;
+use futures::future::{BoxFuture, select_ok};
 use http::{HeaderMap, HeaderValue, Request, StatusCode, header};
 use quorumscale_config::{Config, ServerUrl};
-use quorumscale_state::{Relay, Time};
+use quorumscale_state::{Relay, State, Time};
 use quorumscale_util::certificate_verifier::CertificateVerifier;
 use quorumscale_util::http_client::{Stream, exchange};
 use quorumscale_util::tls::check_validity;
@@ -32,6 +32,10 @@ pub static PROBE_TLS: LazyLock<TlsConnector> = LazyLock::new(|| {
     let builder = builder.expect("ring supports the default protocol versions");
     Arc::new(builder.dangerous().with_custom_certificate_verifier(verifier).with_no_client_auth()).into()
 });
+
+/// Completes a Noise handshake with the cluster in the view, given a connection and the `Host` header. The server
+/// provides this, because the protocol belongs to a higher layer.
+pub type Handshake = fn(Box<dyn Stream>, String, &State) -> BoxFuture<'static, io::Result<()>>;
 
 /// A request that a working service responds to with status 200, or with an upgrade if it is a relay.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -82,7 +86,8 @@ impl Endpoint {
     /// Sends the request with more headers, and returns those of the response.
     pub async fn swap_headers(&self, headers: HeaderMap) -> io::Result<HeaderMap> {
         timeout(TIMEOUT, async {
-            self.exchange(quorumscale_util::connect::to((self.address.as_str(), self.port)).await?, headers).await
+            let stream = quorumscale_util::connect::to((self.address.as_str(), self.port)).await?;
+            self.request(self.secure(stream).await?, headers).await
         })
         .await?
     }
@@ -111,21 +116,47 @@ impl Endpoint {
         select_ok(endpoints.iter().map(|endpoint| Box::pin(endpoint.probe()))).await.map(drop)
     }
 
+    /// Succeeds like [`Self::probe_any`], if a client could also complete its handshake.
+    pub async fn shake_hands_with_any(
+        endpoints: &[Self],
+        handshake: Handshake,
+        view: &State,
+    ) -> Result<(), ProbeError> {
+        let attempts: Vec<_> = endpoints.iter().map(|it| Box::pin(it.shake_hands(handshake, view))).collect();
+        select_ok(attempts).await.map(drop)
+    }
+
     pub async fn probe(&self) -> Result<(), ProbeError> {
-        let (kind, reason) =
-            match timeout(TIMEOUT, quorumscale_util::connect::to((self.address.as_str(), self.port))).await {
-                Err(_) => (FailureKind::Other, "connection timed out".into()),
-                Ok(Err(error)) if error.kind() == io::ErrorKind::ConnectionRefused => {
-                    (FailureKind::Refused, error.kind().to_string())
-                }
-                Ok(Err(error)) => (FailureKind::Other, error.to_string()),
-                Ok(Ok(stream)) => match timeout(TIMEOUT, self.exchange(stream, self.probe_headers())).await {
-                    Ok(Ok(_)) => return Ok(()),
-                    Ok(Err(error)) => (FailureKind::Other, error.to_string()),
-                    Err(_) => (FailureKind::Late, "no response".into()),
-                },
-            };
-        Err(ProbeError { kind, text: format!("{}: {reason}", authority(&self.address, self.port)) })
+        let stream = self.connect().await?;
+        self.within_timeout(async { self.request(self.secure(stream).await?, self.probe_headers()).await.map(drop) })
+            .await
+    }
+
+    async fn shake_hands(&self, handshake: Handshake, view: &State) -> Result<(), ProbeError> {
+        let (stream, host) = (self.connect().await?, authority(&self.host, self.port));
+        self.within_timeout(async { handshake(self.secure(stream).await?, host, view).await }).await
+    }
+
+    async fn connect(&self) -> Result<TcpStream, ProbeError> {
+        match timeout(TIMEOUT, quorumscale_util::connect::to((self.address.as_str(), self.port))).await {
+            Ok(Ok(stream)) => Ok(stream),
+            Ok(Err(error)) if error.kind() == io::ErrorKind::ConnectionRefused => {
+                Err(self.failure(FailureKind::Refused, error.kind()))
+            }
+            Ok(Err(error)) => Err(self.failure(FailureKind::Other, error)),
+            Err(_) => Err(self.failure(FailureKind::Other, "connection timed out")),
+        }
+    }
+
+    async fn within_timeout(&self, response: impl Future<Output = io::Result<()>>) -> Result<(), ProbeError> {
+        match timeout(TIMEOUT, response).await {
+            Ok(result) => result.map_err(|error| self.failure(FailureKind::Other, error)),
+            Err(_) => Err(self.failure(FailureKind::Late, "no response")),
+        }
+    }
+
+    fn failure(&self, kind: FailureKind, reason: impl std::fmt::Display) -> ProbeError {
+        ProbeError { kind, text: format!("{}: {reason}", authority(&self.address, self.port)) }
     }
 
     fn probe_headers(&self) -> HeaderMap {
@@ -138,24 +169,25 @@ impl Endpoint {
         headers
     }
 
-    async fn exchange(&self, stream: TcpStream, headers: HeaderMap) -> io::Result<HeaderMap> {
+    /// Starts TLS if the service uses it.
+    async fn secure(&self, stream: TcpStream) -> io::Result<Box<dyn Stream>> {
         if !self.tls {
-            return self.request(stream, headers).await;
+            return Ok(Box::new(stream));
         }
         let stream = PROBE_TLS.connect(self.host.clone().try_into().map_err(io::Error::other)?, stream).await?;
         if let Some([certificate, ..]) = stream.get_ref().1.peer_certificates() {
             check_validity(certificate, Time::cluster_now())
                 .map_err(|reason| io::Error::other(format!("the certificate {reason}")))?;
         }
-        self.request(stream, headers).await
+        Ok(Box::new(stream))
     }
 
-    async fn request(&self, stream: impl Stream + 'static, headers: HeaderMap) -> io::Result<HeaderMap> {
+    async fn request(&self, stream: Box<dyn Stream>, headers: HeaderMap) -> io::Result<HeaderMap> {
         let request = Request::get(&self.path).header(header::HOST, authority(&self.host, self.port));
         let mut request =
             request.header(header::USER_AGENT, "quorumscale-probe").body(String::new()).map_err(io::Error::other)?;
         request.headers_mut().extend(headers);
-        let (head, _) = exchange(Box::new(stream), request).await.map_err(io::Error::other)?.0.into_parts();
+        let (head, _) = exchange(stream, request).await.map_err(io::Error::other)?.0.into_parts();
         match head.status {
             StatusCode::SWITCHING_PROTOCOLS if self.path == RELAY_PATH => Ok(head.headers),
             status if status.is_success() && self.path != RELAY_PATH => Ok(head.headers),

@@ -8,7 +8,8 @@
 //!
 //! Every two seconds, each replica connects to the others' client ports and relays at the addresses that clients use,
 //! including the virtual IP. A replica without `cluster.client_addresses` is probed at its peer address if it listens
-//! on all addresses, and otherwise only its relay is probed. Probes check only the dates of certificates.
+//! on all addresses, and otherwise only its relay is probed. Probes check only the dates of certificates. Every fifth
+//! probe of a client port includes the Noise handshake, and so does each one after a failure.
 //!
 //! | Result | Response |
 //! |---|---|
@@ -25,7 +26,7 @@ mod observer;
 mod outbound;
 mod stun;
 
-use endpoint::Endpoint;
+use endpoint::{Endpoint, Handshake};
 use observer::Observer;
 use quorumscale_cluster::{Cluster, Concern};
 use quorumscale_config::{Config, LiveConfig};
@@ -70,9 +71,9 @@ enum Finding {
 }
 
 /// Runs until the future is dropped.
-pub(super) async fn run(cluster: &Cluster, file: &Config, config: &LiveConfig) {
+pub(super) async fn run(cluster: &Cluster, file: &Config, config: &LiveConfig, handshake: Handshake) {
     let observe = async {
-        let mut observer = Observer::new(cluster.clone());
+        let mut observer = Observer::new(cluster.clone(), handshake);
         loop {
             let client_port = Endpoint::of_client_port(file, &config.borrow().server_url);
             let report = Report { client_port, observations: observer.observe() };

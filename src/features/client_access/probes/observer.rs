@@ -1,6 +1,6 @@
 //! Probes the other replicas, and turns the results into findings.
 
-use super::endpoint::{Endpoint, FailureKind, ProbeError};
+use super::endpoint::{Endpoint, FailureKind, Handshake, ProbeError};
 use super::{Finding, Observation, SILENCE, recent_report};
 use quorumscale_cluster::Cluster;
 use quorumscale_state::{LeasePhase, ReplicaId, Standing};
@@ -19,9 +19,12 @@ const PASSES: u32 = 2;
 const FAILURES: u32 = 3;
 /// A replica that accepts connections but responds late is probably busy, and moving its clients would add to the load.
 const LATE_RESPONSES: u32 = 15;
+/// While a client port passes, only one of this many probes includes the handshake, which costs more.
+const PROBES_PER_HANDSHAKE: u32 = 5;
 
 pub struct Observer {
     cluster: Cluster,
+    handshake: Handshake,
     targets: BTreeMap<ReplicaId, Target>,
     /// The last lease on the virtual IP whose failure counts against its holder. It is one more than the last lease
     /// that passed, so an address that replicas can never reach doesn't keep moving.
@@ -35,19 +38,20 @@ struct Target {
 }
 
 impl Observer {
-    pub fn new(cluster: Cluster) -> Self {
-        Self { cluster, targets: BTreeMap::new(), trusted_epoch: Arc::default() }
+    pub fn new(cluster: Cluster, handshake: Handshake) -> Self {
+        Self { cluster, handshake, targets: BTreeMap::new(), trusted_epoch: Arc::default() }
     }
 
     /// Follows the membership, and returns the current findings.
     pub fn observe(&mut self) -> BTreeMap<u64, Observation> {
-        let Self { cluster, targets, trusted_epoch } = self;
+        let Self { cluster, handshake, targets, trusted_epoch } = self;
         let view = cluster.view();
         targets.retain(|id, _| view.replica(*id).is_some());
         let observe = |id: ReplicaId| {
             let target = targets.entry(id).or_insert_with(|| {
                 let (publish, findings) = watch::channel(Observation::default());
-                let task = boxed::spawn(probe_continuously(cluster.clone(), id, trusted_epoch.clone(), publish));
+                let task =
+                    boxed::spawn(probe_continuously(cluster.clone(), id, *handshake, trusted_epoch.clone(), publish));
                 Target { added: Instant::now(), findings, _task: AbortOnDropHandle::new(task) }
             });
             let last_response = cluster.probe_report(id).map_or(target.added, |(received, _)| received);
@@ -71,14 +75,16 @@ type Outcome = Option<Result<(), ProbeError>>;
 async fn probe_continuously(
     cluster: Cluster,
     id: ReplicaId,
+    handshake: Handshake,
     trusted_epoch: Arc<AtomicU64>,
     publish: watch::Sender<Observation>,
 ) {
     let (mut client_port, mut relay, mut stun) = (Streak::default(), Streak::default(), Streak::default());
     loop {
         let next = cluster.metronome().next(INTERVAL);
+        let due = client_port.needs_handshake().then_some(handshake);
         let outcomes = tokio::join!(
-            probe_client_port(&cluster, id, &trusted_epoch),
+            probe_client_port(&cluster, id, due, &trusted_epoch),
             probe_relay(&cluster, id),
             probe_stun(&cluster, id)
         );
@@ -94,7 +100,12 @@ async fn probe_continuously(
     }
 }
 
-async fn probe_client_port(cluster: &Cluster, id: ReplicaId, trusted_epoch: &AtomicU64) -> Outcome {
+async fn probe_client_port(
+    cluster: &Cluster,
+    id: ReplicaId,
+    handshake: Option<Handshake>,
+    trusted_epoch: &AtomicU64,
+) -> Outcome {
     let endpoints = recent_report(cluster, id).filter(|_| is_serving(cluster, id))?.client_port;
     if endpoints.is_empty() {
         // Nothing can be probed anymore, so an earlier withdrawal has to end.
@@ -112,7 +123,13 @@ async fn probe_client_port(cluster: &Cluster, id: ReplicaId, trusted_epoch: &Ato
         }
         Ok(())
     };
-    Some(tokio::try_join!(Endpoint::probe_any(&endpoints), shared).map(drop))
+    let own = async {
+        Endpoint::probe_any(&endpoints).await?;
+        let Some(handshake) = handshake else { return Ok(()) };
+        let view = cluster.view();
+        Endpoint::shake_hands_with_any(&endpoints, handshake, &view).await
+    };
+    Some(tokio::try_join!(own, shared).map(drop))
 }
 
 async fn probe_relay(cluster: &Cluster, id: ReplicaId) -> Outcome {
@@ -144,6 +161,11 @@ struct Streak {
 }
 
 impl Streak {
+    /// Returns true if the next probe must include the handshake. After a failure, a probe without it proves nothing.
+    fn needs_handshake(&self) -> bool {
+        !self.passes || self.length.is_multiple_of(PROBES_PER_HANDSHAKE)
+    }
+
     fn add(&mut self, outcome: Outcome) -> Finding {
         let Some(result) = outcome else {
             self.length = 0;
@@ -158,5 +180,24 @@ impl Streak {
             }
             _ => Finding::Unsettled,
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn port_that_only_fails_the_handshake_keeps_failing() {
+        let mut streak = Streak::default();
+        let mut probe = |is_broken: bool| {
+            let error = ProbeError { kind: FailureKind::Other, text: "no handshake".into() };
+            let fails = is_broken && streak.needs_handshake();
+            streak.add(Some(if fails { Err(error) } else { Ok(()) }))
+        };
+        assert_eq!([false; 2].map(&mut probe), [Finding::Unsettled, Finding::Passing]);
+        let findings = [true; 20].map(&mut probe);
+        assert!(findings[5..].iter().all(|it| *it == Finding::Failing("no handshake".into())), "{findings:?}");
+        assert_eq!([false; 2].map(&mut probe), [Finding::Unsettled, Finding::Passing]);
     }
 }
