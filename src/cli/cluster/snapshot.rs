@@ -205,6 +205,8 @@ async fn restore(
     let status = purpose.choose(context);
     let report = purpose.is_rehearsal().then(|| format!("\n\n{}", production::report(prepared.backup())));
     let cluster = prepared.with_status(status).run().await.map_err(backup_error)?;
+    // An earlier rehearsal's report would let `setup --rehearse` replace this cluster.
+    _ = std::fs::remove_file(config.data_dir.join(production::REPORT_FILE));
     let line = match config.cluster.stateful_set {
         Some(_) => format!("Restored as cluster {cluster}. This pod now starts with that data, and the others join it"),
         None => format!(

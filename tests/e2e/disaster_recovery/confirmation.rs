@@ -91,7 +91,16 @@ async fn rehearsal_runs_next_to_production_but_never_replaces_it() {
     let error = machines.fails(1, &format!("{rehearse} --force"));
     assert!(error.contains("rehearse on another machine"), "{error}");
 
-    let _rehearsal = machines.set_up(2, &rehearse, "Users in all tailnets: 1").await;
+    let rehearsal = machines.set_up(2, &rehearse, "Users in all tailnets: 1").await;
     assert_eq!(machines.status(2)["rehearsal"], true);
     machines.ok(1, "users create bob");
+
+    // The rehearsal's machine becomes a real server.
+    drop(rehearsal);
+    for part in ["store", "snapshots"] {
+        std::fs::remove_dir_all(machines.dir(2).join("data").join(part)).expect("the data can be removed");
+    }
+    machines.ok(2, &format!("backup restore {backup} --force"));
+    let error = machines.fails(2, &format!("{rehearse} --force"));
+    assert!(error.contains("rehearse on another machine"), "{error}");
 }
