@@ -55,6 +55,7 @@ async fn diverged(extra_writes: usize) -> Cluster {
     }
     cluster.refuses(LAGGING, "users create refused", "the replicas have diverged");
     cluster.status_contains(INTACT, "OUTSIDE: replica 1 is not serving clients, because the replicas have", true).await;
+    assert!(!cluster.passes_health_check(INTACT));
     cluster
 }
 
@@ -95,6 +96,8 @@ async fn writes_stay_stopped_until_the_minority_is_removed() {
     cluster.healthy().await;
     assert_eq!(users(&cluster, LAGGING), ["leaver", "after"]);
     assert!(cluster.cli(REVERTED, "audit list --action replica.remove").contains("replica 1"));
+    let resolutions = cluster.replica_dir(REVERTED).join("data/backups/resolutions");
+    eventually("the archive records the choice", TIMEOUT, || resolutions.exists()).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -6,7 +6,7 @@
 //! rather than commands, so they don't depend on the Raft log, and an outage of any length needs only bounded memory.
 //!
 //! `writer` appends to a `chain` in `storage`, and `recovery` finds the best data for a restore. `owner` records
-//! which copy of a cluster owns the storage.
+//! which copy of a cluster owns the storage, and `resolution` which side of a divergence was kept.
 //!
 //! # Rotation and verification
 //!
@@ -25,6 +25,7 @@ mod owner;
 mod progress;
 mod recovery;
 mod replay;
+mod resolution;
 mod segment;
 mod storage;
 #[cfg(test)]

@@ -3,6 +3,7 @@
 use super::chain::{Chain, Position, ReplayError};
 use super::lineage::{self, Copies, FullCopy, History};
 use super::replay::{Contents, Replay};
+use super::resolution;
 use super::storage::Storage;
 use crate::backup::{Backup, BackupError, EncryptionKey, names};
 use crate::succession;
@@ -81,6 +82,7 @@ pub async fn recover(
     backups.retain(|backup| backup.cluster == *cluster && backup.time <= limit);
     // Chains are ordered by log index, so a wrong clock doesn't affect which one is the latest.
     chains.retain(|chain| chain.cluster == *cluster && until.is_none_or(|until| chain.start.time <= until));
+    resolution::drop_superseded(storage, cluster, &mut chains).await?;
     let candidates = candidates(&storage.changes(), chains).await?;
     let end = candidates.first().map(|best| best.end.time);
     for Scheduled { name, time, .. } in backups.iter().filter(|backup| Some(backup.time) > end) {

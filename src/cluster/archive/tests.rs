@@ -88,3 +88,22 @@ fn restore_prefers_the_highest_generation_of_one_original() {
         assert_eq!(successor(&all).ok(), expected, "{case}");
     }
 }
+
+#[tokio::test]
+async fn restore_ignores_the_discarded_side_of_a_divergence() {
+    let directory = tempfile::tempdir().unwrap();
+    let storage = Storage::Directory(directory.path().into());
+    let chain =
+        |replica, index, time| Chain { cluster: "a".into(), replica, start: Position { index, time: Time(time) } };
+    let (discarded, kept) = (chain(1, 90, 1000), chain(2, 60, 2000));
+    let remaining = async |chains: &[&Chain]| {
+        let mut chains: Vec<Chain> = chains.iter().copied().cloned().collect();
+        resolution::drop_superseded(&storage, "a", &mut chains).await.unwrap();
+        chains.iter().map(|chain| chain.replica).collect::<Vec<_>>()
+    };
+    resolution::record(&storage, "b", Time(2000)).await.unwrap();
+    assert_eq!(remaining(&[&discarded, &kept]).await, [1, 2]);
+    resolution::record(&storage, "a", Time(2000)).await.unwrap();
+    assert_eq!(remaining(&[&discarded, &kept]).await, [2]);
+    assert_eq!(remaining(&[&discarded]).await, [1], "--until can select a time before the choice");
+}

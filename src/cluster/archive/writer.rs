@@ -3,6 +3,7 @@
 use super::chain::{Chain, Position, ReplayError};
 use super::progress::Destination;
 use super::replay::Hashes;
+use super::resolution;
 use super::segment::{self, Step};
 use super::storage::{Storage, access, is_outage};
 use crate::Concern;
@@ -146,7 +147,8 @@ impl Writer<'_> {
     }
 
     fn is_responsible(&self) -> bool {
-        !self.archiver.quorum.is_removed() && (!self.is_bucket() || self.archiver.node.is_leader())
+        let may_write = !self.archiver.quorum.is_removed() && !self.archiver.source.divergence.is_unresolved();
+        may_write && (!self.is_bucket() || self.archiver.node.is_leader())
     }
 
     fn update(&self, change: impl FnOnce(&mut Destination)) {
@@ -185,6 +187,7 @@ impl Writer<'_> {
         let (key, started) = (self.schedule.key.load()?, self.archiver.source.now());
         let (view, manifest) = self.archiver.source.current().await?;
         let start = Position { index: view.index(), time: started.max(view.clock()) };
+        let resolved_at = self.archiver.source.divergence.resolved_at();
         let chain = Chain {
             cluster: manifest.cluster_id.chars().take(CLUSTER_DIGITS).collect(),
             replica: manifest.replica,
@@ -200,6 +203,9 @@ impl Writer<'_> {
             })
             .await?;
             self.make_room(&chain).await;
+            if let Some(time) = resolved_at {
+                resolution::record(&self.storage, &chain.cluster, time).await?;
+            }
             self.store(&chain.base_name(), base.into()).await?;
             self.reached(start.time);
             tokio::select! {
@@ -241,7 +247,10 @@ impl Writer<'_> {
         let format = pending.lock().await.view.command_format();
         // Only whole chains are deleted, so several must fit.
         let max_bytes = MAX_CHAIN_BYTES.min(self.allowance().await / 4);
+        // A divergence can be found and resolved between two segments, and a restore needs a chain from after it.
+        let resolved_at = source.divergence.resolved_at();
         while !is_last
+            && source.divergence.resolved_at() == resolved_at
             && node.feed().view().command_format() == format
             && self.is_responsible()
             && source.now() + CLOCK_TOLERANCE >= latest

@@ -21,7 +21,7 @@ use crate::health::clock_skew::PeerClocks;
 use crate::peer::ConnectionPurpose;
 use crate::peer_monitor::{ProbeResults, Prober, Quorum};
 use crate::raft::node::RaftNode;
-use crate::{BackupStatus, LastBackup, MembershipError, wire};
+use crate::{BackupStatus, Concern, LastBackup, MembershipError, wire};
 pub use quorumscale_cluster_types::backup::{BackupSchedule, KeySource};
 use quorumscale_state::{CLOCK_TOLERANCE, ReplicaId, Time};
 use std::collections::BTreeMap;
@@ -83,7 +83,8 @@ impl BackupScheduler {
         let mut schedule = self.backups.watch_schedule();
         loop {
             self.node.metronome().tick(CHECK_INTERVAL).await;
-            if !self.node.is_leader() || !self.quorum.is_available() {
+            let has_diverged = self.prober.notes().get(Concern::Diverged).is_some();
+            if !self.node.is_leader() || !self.quorum.is_available() || has_diverged {
                 planner = None;
                 continue;
             }

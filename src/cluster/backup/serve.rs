@@ -6,6 +6,7 @@ use crate::Options;
 use crate::health::clock_skew::PeerClocks;
 use crate::keys::Keyring;
 use crate::keys::store::KeyStore;
+use crate::raft::divergence::{Divergence, WRITES_STOPPED};
 use crate::raft::node::RaftNode;
 use crate::read::Reader;
 use crate::succession::Succession;
@@ -64,6 +65,7 @@ pub struct BackupSource {
     keys: Arc<KeyStore>,
     reader: Arc<Reader>,
     pub(crate) succession: Arc<Succession>,
+    pub(crate) divergence: Arc<Divergence>,
 }
 
 impl BackupSource {
@@ -73,6 +75,7 @@ impl BackupSource {
         keys: &Arc<KeyStore>,
         reader: &Arc<Reader>,
         succession: &Arc<Succession>,
+        divergence: &Arc<Divergence>,
     ) -> Self {
         Self {
             node: node.clone(),
@@ -80,6 +83,7 @@ impl BackupSource {
             keys: keys.clone(),
             reader: reader.clone(),
             succession: succession.clone(),
+            divergence: divergence.clone(),
         }
     }
 
@@ -95,6 +99,10 @@ impl BackupSource {
 
     /// Returns a view with every write that was acknowledged before the call, and its manifest.
     pub(crate) async fn current(&self) -> Result<(Arc<State>, Manifest), BackupError> {
+        // New files would displace the older ones, which may be the only copy of the other side's changes.
+        if self.divergence.is_unresolved() {
+            return Err(crate::Unavailable::Refused(WRITES_STOPPED.into()).into());
+        }
         let view = self.reader.linearizable().await?;
         let keyring = self.keys.keyring().ok_or(BackupError::NotReady)?;
         let manifest =

@@ -181,9 +181,11 @@ impl wire::Peer for PeerService {
         request: Request<wire::ReadIndexRequest>,
     ) -> Result<Response<wire::ReadIndexResponse>, Status> {
         use wire::read_index_response::Result;
-        let caller = caller(&request)?.id;
+        let (caller, replica) = (caller(&request)?.id, self.replica()?);
+        // The other side has different entries at the same index, so it would take its own data for current.
+        replica.rollback.divergence.admit(caller).await?;
         let witness = request.get_ref().vote.as_ref().map(|vote| (caller, vote.into()));
-        let (result, log_id) = match self.replica()?.reader.read_position_here(witness).await.map_err(|_| stopping())? {
+        let (result, log_id) = match replica.reader.read_position_here(witness).await.map_err(|_| stopping())? {
             Ok(id) => (Result::Index(id.index), Some((&id).into())),
             Err(leader) => (Result::NotLeader(wire::NotLeader::new(leader)), None),
         };

@@ -145,7 +145,8 @@ impl Replica {
         let reader = Arc::new(Reader::new(&node, &quorum));
 
         let succession = Arc::new(Succession::new(&node, &quorum, &keys));
-        let backup_source = Arc::new(BackupSource::new(&node, &clocks, &keys, &reader, &succession));
+        let backup_source =
+            Arc::new(BackupSource::new(&node, &clocks, &keys, &reader, &succession, &rollback.divergence));
         let backups = Arc::new(ScheduledBackups::new(&backup_source, &notes));
         let local_status = Arc::new(LocalStatus::new(&node, &clocks, &keys, &health, &history, &notes, &backups));
         let prober = Arc::new(Prober::new(&node, &clocks, &local_status));

@@ -17,7 +17,7 @@ use crate::status::notes::Notes;
 use crate::store::RecordChecker;
 use crate::{Concern, wire};
 use openraft::raft::AppendEntriesRequest;
-use quorumscale_state::ReplicaId;
+use quorumscale_state::{ReplicaId, Time};
 use quorumscale_util::boxed;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -44,6 +44,8 @@ struct Report {
     history: History,
     /// The members on another side, each with the first entry that is known to differ.
     conflicts: BTreeMap<u64, u64>,
+    /// The cluster time in milliseconds at which a member on another side was last removed.
+    resolved_ms: Option<i64>,
 }
 
 #[derive(Default)]
@@ -88,6 +90,17 @@ impl Divergence {
         others.into_iter().any(|id| self.node.address(ReplicaId(id)).is_some())
     }
 
+    /// Returns true until a side is chosen. Unlike [`Self::stops_writes`], this changes together with
+    /// [`Self::resolved_at`].
+    pub fn is_unresolved(&self) -> bool {
+        !self.findings().report.conflicts.is_empty()
+    }
+
+    /// Returns when an operator last chose this replica's side.
+    pub fn resolved_at(&self) -> Option<Time> {
+        self.findings().report.resolved_ms.map(Time)
+    }
+
     /// Returns true if a member's log has diverged from this replica's.
     pub fn includes(&self, id: ReplicaId) -> bool {
         self.findings().report.conflicts.contains_key(&id.0)
@@ -125,6 +138,10 @@ impl Divergence {
     /// Returns false if a leader's request contradicts a committed entry. Raft itself doesn't check that.
     pub fn accepts(&self, request: &AppendEntriesRequest<TypeConfig>) -> bool {
         let mut findings = self.findings();
+        // The stream may be older than the finding, and its heartbeats would keep this replica in service.
+        if findings.report.conflicts.contains_key(&request.vote.leader_id().node_id) {
+            return false;
+        }
         // Raft rejects a superseded leader, whose entries may differ in a healthy cluster.
         if findings.vote.is_none_or(|vote| request.vote.leader_id() < vote.leader_id()) {
             return true;
@@ -155,8 +172,9 @@ impl Divergence {
         let reports = others.filter_map(|response| Some((response.id, Report::of(response)?)));
         let reports: Vec<_> = reports.filter(|(_, it)| cluster_id.is_some() && it.cluster_id == cluster_id).collect();
 
+        let clock = self.node.feed().view().clock();
         let mut findings = self.findings();
-        let Report { history, conflicts, .. } = &mut findings.report;
+        let Report { history, conflicts, resolved_ms, .. } = &mut findings.report;
         let (before, mut has_changed) = (conflicts.clone(), false);
         for (id, theirs) in &reports {
             match history.conflict(theirs.history.runs()) {
@@ -170,7 +188,11 @@ impl Divergence {
             }
         }
         // Raft's metrics have no members until it runs.
+        let count = conflicts.len();
         conflicts.retain(|id, _| members.is_empty() || members.contains_key(&ReplicaId(*id)));
+        if conflicts.len() < count {
+            *resolved_ms = Some(clock.0);
+        }
         let conflicts = conflicts.clone();
         if has_changed || conflicts != before {
             self.save(&findings.report);
