@@ -82,12 +82,10 @@ impl Confirmation {
         self.deadline = self.deadline.min(state.clock() + notice(period(state)));
     }
 
-    /// Keeps the deadline ahead of the warning, unless the user has been warned or the deadline was shortened.
-    fn postpone(&mut self, now: Time, period: Duration) {
-        let is_regular = self.stage == Stage::Current && self.confirmed + period <= self.deadline;
-        if is_regular && self.confirmed + period - notice(period) <= now {
-            self.deadline = now + 2 * notice(period);
-            self.confirmed = self.deadline - period;
+    /// Leaves time for a warning after `start`, unless the user has been warned or the deadline was shortened.
+    fn leave_notice(&mut self, start: Time, period: Duration) {
+        if self.stage == Stage::Current && self.confirmed + period <= self.deadline {
+            self.deadline = self.deadline.max(start + notice(period));
         }
     }
 
@@ -178,10 +176,10 @@ fn review(txn: &mut Transaction, id: UserId, edit: impl FnOnce(&mut Confirmation
     edit(&mut record, txn);
     record.handover = record.handover.filter(|_| is_stranded(txn, &user));
     record.is_excluded = record.is_excluded && !allow_lists::admit(txn, &user, &record);
-    // A copy holds back the refreshes that would confirm the user.
+    // A copy holds back the refresh that would confirm a user from an old backup, so they need time to log in.
     let would_refresh = txn.refresh_token(id).is_some_and(|token| token.grace.is_none() && !token.is_inconclusive);
-    if would_refresh && txn.copy_status != CopyStatus::Confirmed {
-        record.postpone(now, period);
+    if let Some(takeover) = txn.takeover.filter(|_| would_refresh && txn.copy_status != CopyStatus::Confirmed) {
+        record.leave_notice(takeover.time, period);
     }
     (record.stage, record.due) = record.stage_at(now, period);
 

@@ -69,23 +69,30 @@ fn only_a_conclusive_refresh_confirms() {
 }
 
 #[test]
-fn deadline_waits_while_a_copy_holds_back_refreshes() {
-    use quorumscale_state::restoration::{CopyStatus, RestorationEdit};
-    let mut world = World::new();
-    let (id, without_token) = (carol(&mut world), log_in(&mut world, "2", "dave", "dave@example.com").id);
-    refresh(&mut world, id, false);
-    let source = world.state.clone();
-    world.become_copy(&source, CopyStatus::Unconfirmed);
-    for days in [40, 7, 20] {
-        advance(&mut world, days * DAY);
-        assert!(!is_disabled(&world, id) && world.state.login_deadline(id).is_none());
-        assert!(is_disabled(&world, without_token));
+fn deadline_applies_on_a_copy_that_holds_back_refreshes() {
+    use quorumscale_state::restoration::CopyStatus;
+    // An old backup leaves seven days to log in, and a recent one leaves the rest of the period.
+    for (status, age, left) in
+        [(CopyStatus::Unconfirmed, 1, 29), (CopyStatus::Unconfirmed, 40, 7), (CopyStatus::Rehearsal, 28, 7)]
+    {
+        let mut world = World::new();
+        let (id, without_token) = (carol(&mut world), log_in(&mut world, "2", "dave", "dave@example.com").id);
+        refresh(&mut world, id, false);
+        let source = world.state.clone();
+        world.wait(age * DAY);
+        world.become_copy(&source, status);
+        let deadline = world.now + Duration::from_secs(left * DAY);
+        advance(&mut world, (left - 1) * DAY);
+        assert_eq!((is_disabled(&world, id), world.state.login_deadline(id)), (false, Some(deadline)), "{age}");
+        assert_eq!(is_disabled(&world, without_token), age + left > 30, "{age}");
+        advance(&mut world, DAY);
+        assert_eq!(world.state.lapse(id), Some(Lapse::Unconfirmed), "{age}");
+
+        carol(&mut world);
+        assert!(!is_disabled(&world, id), "a login should restore access on a copy");
+        advance(&mut world, 30 * DAY);
+        assert_eq!(world.state.lapse(id), Some(Lapse::Unconfirmed), "{age}");
     }
-    world.edit(Command::Restoration(RestorationEdit::Confirm)).unwrap();
-    advance(&mut world, 13 * DAY);
-    assert!(!is_disabled(&world, id));
-    advance(&mut world, DAY);
-    assert_eq!(world.state.lapse(id), Some(Lapse::Unconfirmed));
 }
 
 #[test]
