@@ -162,6 +162,14 @@ async fn probes_find_a_blocked_stun_port_and_an_mtu_black_hole() {
     eventually("the client port is withdrawn", 2 * TIMEOUT, is_withdrawn).await;
 }
 
+async fn wait_for_readiness(cluster: &Cluster, id: u64, expected: u16) {
+    let started = Instant::now();
+    while status_of(cluster, id, "/readyz").await != expected {
+        assert!(started.elapsed() < TIMEOUT, "/readyz of replica {id} should return {expected}");
+        tokio::time::sleep(Duration::from_millis(200)).await;
+    }
+}
+
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs root for network namespaces"]
 async fn replica_that_fails_the_noise_handshake_is_withdrawn() {
@@ -169,10 +177,25 @@ async fn replica_that_fails_the_noise_handshake_is_withdrawn() {
     let leader = cluster.leader(1).await;
     let victim = leader % 3 + 1;
     let rule = "-p tcp --dport 8080 -m string --algo bm --string /ts2021 -j REJECT --reject-with tcp-reset";
-    cluster.network().shell(victim, &format!("iptables -w -A INPUT {rule}"));
+    let break_handshake = |id| cluster.network().shell(id, &format!("iptables -w -A INPUT {rule}"));
+    break_handshake(victim);
     let problem = format!("replica {victim}: its client port was withdrawn");
     cluster.status_contains(leader, &problem, true).await;
+    wait_for_readiness(&cluster, victim, 503).await;
+    assert_eq!(status_of(&cluster, leader, "/readyz").await, 200);
 
     cluster.network().heal();
     cluster.status_contains(leader, &problem, false).await;
+    wait_for_readiness(&cluster, victim, 200).await;
+
+    // A fault that all replicas share must not empty the load balancer.
+    break_handshake(victim);
+    wait_for_readiness(&cluster, victim, 503).await;
+    for id in (1..=3).filter(|id| *id != victim) {
+        break_handshake(id);
+    }
+    cluster.status_contains(leader, "no replica can reach another's client port", true).await;
+    for id in 1..=3 {
+        wait_for_readiness(&cluster, id, 200).await;
+    }
 }

@@ -4,6 +4,7 @@ use super::concern::{Concern, Placement};
 use crate::Cluster;
 use quorumscale_state::NodeId;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 type Texts = BTreeMap<Concern, String>;
@@ -13,6 +14,7 @@ type Texts = BTreeMap<Concern, String>;
 pub struct Notes {
     texts: Mutex<Texts>,
     outdated_nodes: arc_swap::ArcSwap<BTreeSet<NodeId>>,
+    is_out_of_rotation: AtomicBool,
 }
 
 impl Notes {
@@ -55,6 +57,15 @@ impl Cluster {
     /// Returns this replica's current report of a concern.
     pub fn reported(&self, concern: Concern) -> Option<String> {
         self.notes().get(concern)
+    }
+
+    /// Returns true if load balancers should avoid this replica, because it is withdrawn and has a substitute.
+    pub fn is_out_of_rotation(&self) -> bool {
+        self.replica.notes.is_out_of_rotation.load(Ordering::Relaxed)
+    }
+
+    pub fn set_out_of_rotation(&self, is_out: bool) {
+        self.replica.notes.is_out_of_rotation.store(is_out, Ordering::Relaxed);
     }
 
     /// Returns the nodes that may be running, but have not received the current policy.

@@ -18,7 +18,8 @@ pub async fn health(State(options): State<Arc<Options>>) -> impl IntoResponse {
 
 /// Reports whether this replica should receive traffic.
 pub async fn ready(State(cluster): State<Cluster>) -> (StatusCode, String) {
-    match cluster.unready_reason() {
+    let withdrawn = cluster.is_out_of_rotation().then_some("withdrawn, because the client port fails its probes");
+    match cluster.unready_reason().or(withdrawn) {
         Some(reason) => (StatusCode::SERVICE_UNAVAILABLE, format!("{reason}\n")),
         None => (StatusCode::OK, "ok\n".into()),
     }

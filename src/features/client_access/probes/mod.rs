@@ -13,7 +13,7 @@
 //!
 //! | Result | Response |
 //! |---|---|
-//! | A client port fails three consecutive probes from every other replica | The replica loses the virtual IP and is left out of the addresses that clients dial. The status is `DEGRADED`. |
+//! | A client port fails three consecutive probes from every other replica | The replica loses the virtual IP and is left out of the addresses that clients dial. It fails `/readyz` while it has a substitute (`rotation`). The status is `DEGRADED`. |
 //! | A relay fails in the same way | The relay is removed from the relay map. The status is `DEGRADED`. |
 //! | A STUN port fails in the same way | The status shows a warning. The relay stays, because it still forwards packets. |
 //! | A replica accepts connections but responds late | It is probably busy, so it is withdrawn only after 15 probes. |
@@ -24,6 +24,7 @@ mod decision;
 pub(crate) mod endpoint;
 mod observer;
 mod outbound;
+mod rotation;
 mod stun;
 
 use endpoint::{Endpoint, Handshake};
@@ -46,6 +47,9 @@ struct Report {
     /// The addresses at which the others should probe this replica's client port.
     client_port: Vec<Endpoint>,
     observations: BTreeMap<u64, Observation>,
+    /// Whether the replica would pass `/readyz`, apart from a withdrawal.
+    #[serde(default)]
+    is_ready: bool,
 }
 
 /// The state of one replica, as seen by another.
@@ -76,8 +80,11 @@ pub(super) async fn run(cluster: &Cluster, file: &Config, config: &LiveConfig, h
         let mut observer = Observer::new(cluster.clone(), handshake);
         loop {
             let client_port = Endpoint::of_client_port(file, &config.borrow().server_url);
-            let report = Report { client_port, observations: observer.observe() };
+            let is_ready = cluster.unready_reason().is_none();
+            let report = Report { client_port, observations: observer.observe(), is_ready };
             cluster.publish_probe_report(serde_json::to_vec(&report).expect("a report serializes to JSON").into());
+            let may_leave = !rotation::probes_may_need_readiness(file, &config.borrow().server_url);
+            cluster.set_out_of_rotation(may_leave && is_replaced(cluster));
             cluster.metronome().tick(ROUND).await;
         }
     };
@@ -94,6 +101,19 @@ pub(super) async fn run(cluster: &Cluster, file: &Config, config: &LiveConfig, h
 pub fn reachable_replicas(cluster: &Cluster) -> Vec<ReplicaId> {
     let observations = recent_report(cluster, cluster.id()).unwrap_or_default().observations.into_iter();
     observations.filter(|(_, seen)| seen.client_port == Finding::Passing).map(|(id, _)| ReplicaId(id)).collect()
+}
+
+/// Returns true if this replica is withdrawn, and another one can serve its clients.
+fn is_replaced(cluster: &Cluster) -> bool {
+    let view = cluster.view();
+    let is_withdrawn = |id: ReplicaId| view.withdrawal(id).client_port.is_some();
+    if !is_withdrawn(cluster.id()) {
+        return false;
+    }
+    let ids = || view.replicas().map(|replica| replica.id);
+    let reports: Vec<_> = ids().filter_map(|id| Some((id, recent_report(cluster, id)?))).collect();
+    let candidates: Vec<_> = ids().filter(|id| !is_withdrawn(*id)).collect();
+    rotation::has_substitute(&reports, &candidates)
 }
 
 fn recent_report(cluster: &Cluster, id: ReplicaId) -> Option<Report> {
