@@ -264,6 +264,21 @@ async fn copy_holds_back_refreshes_until_it_is_confirmed() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn old_file_does_not_widen_the_lists_of_a_restored_cluster() {
+    let provider = Provider::start().await;
+    let mut cluster = start(1, provider.config(&format!("{GROUPS}  allowed_domains: [example.org]\n"))).await;
+    let refusal = sign_in(&cluster, 1, &provider, "carol").await.status;
+    assert_ne!(refusal, 302);
+    cluster.reconfigure(1, "[example.org]", "[example.org, example.com]");
+    crate::disaster_recovery::replace_with_copy(&mut cluster).await;
+    cluster.status_contains(1, "oidc.allowed_domains: this replica's file differs", true).await;
+    eventually("the provider is discovered", TIMEOUT, || cluster.log(1).contains("OIDC discovery succeeded")).await;
+    assert_eq!(sign_in(&cluster, 1, &provider, "carol").await.status, refusal);
+    cluster.cli(1, "settings set oidc.allowed_domains example.com --force");
+    cluster.status_contains(1, "this replica's file differs", false).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn login_does_not_undo_users_disable() {
     let provider = Provider::start().await;
     let cluster = start(1, provider.config(GROUPS)).await;

@@ -48,13 +48,14 @@ impl TailnetSettings {
     /// Applies this replica's lists, and returns true. If its file may be outdated, only adds the lists of new providers.
     pub(crate) async fn apply_unless_outdated(&self) -> Result<bool, WriteError> {
         let view = self.cluster.linearizable().await?;
-        let lists = of(&self.config(&view));
+        let (lists, ignored) = self.lists_for_state(&self.stored(&view), &view);
         let (kept, this, state) = (lists.clone().or_stored(&view), self.clone(), view.clone());
-        let is_outdated =
-            kept != lists && boxed::spawn_blocking(move || this.may_be_outdated(&state)).await.unwrap_or(true);
+        // Writing restored lists back could undo a concurrent change that unsets one of them.
+        let is_outdated = !ignored.is_empty() && self.edited_lists.is_empty()
+            || kept != lists && boxed::spawn_blocking(move || this.may_be_outdated(&state)).await.unwrap_or(true);
         let context = Origin::new("settings", "oidc.allowed_*").into();
         self.write_allow_lists(&context, &view, if is_outdated { kept } else { lists }).await?;
-        Ok(!is_outdated)
+        Ok(!is_outdated && ignored.is_empty())
     }
 
     /// Returns true if another replica's file has other lists, and this replica is new or its own have not been edited.
@@ -75,8 +76,13 @@ impl TailnetSettings {
     }
 
     pub(crate) async fn apply_allow_lists(&self, context: &WriteContext) -> Result<(), WriteError> {
+        self.apply_lists_since(context, &self.cluster.view()).await
+    }
+
+    /// Applies the current lists. Those that were unset since `before` fall back to this replica's file.
+    async fn apply_lists_since(&self, context: &WriteContext, before: &State) -> Result<(), WriteError> {
         let view = self.cluster.linearizable().await?;
-        self.write_allow_lists(context, &view, of(&self.config(&view))).await
+        self.write_allow_lists(context, &view, self.lists_for_state(&self.stored(&view), before).0).await
     }
 
     async fn write_allow_lists(
@@ -94,7 +100,7 @@ impl TailnetSettings {
 
     /// Ends the access that a change has taken away, so that it is gone when the caller gets a response.
     pub(crate) async fn enforce(&self, context: &WriteContext, view: &State, consequences: &Consequences) {
-        let mut result = self.apply_allow_lists(context).await;
+        let mut result = self.apply_lists_since(context, view).await;
         // The previous release has no command for lists, and doesn't disable the users of a removed provider.
         let users = consequences.losing_access.iter().filter(|_| !view.has_current_rules());
         for user in users.filter_map(|it| view.user(it.id)) {

@@ -14,7 +14,7 @@ impl TailnetSettings {
     pub fn follow(&self) -> (LiveConfig, impl Future<Output = ()> + Send + use<>) {
         let (settings, mut batches) = (self.clone(), self.cluster.changes());
         let (sender, receiver) = watch::channel(self.file.clone());
-        let identity = |view: &State| (view.settings_version(), view.settings().cloned());
+        let identity = |view: &State| (view.settings_version(), view.settings().cloned(), view.allow_lists().cloned());
         let view = self.cluster.view();
         let mut published = identity(&view);
         self.publish(&view, &sender);
@@ -33,7 +33,7 @@ impl TailnetSettings {
 
     fn publish(&self, view: &State, sender: &watch::Sender<Arc<Config>>) {
         let stored = self.stored(view);
-        let mut resolved = self.resolve(&stored);
+        let mut resolved = self.resolve_over(&stored, view);
         // A replica may start without a setting that its file requires, in case the cluster stores it.
         let missing =
             self.resolve(&SettingValues::new()).problems.into_iter().find(|it| resolved.problems.contains(it));
@@ -51,10 +51,8 @@ impl TailnetSettings {
             tracing::error!("{note}");
             return self.cluster.report(Concern::Settings, Some(note));
         }
-        self.cluster.report(
-            Concern::Settings,
-            missing.map(|problem| format!("{problem}. Set it with \"quorumscale settings set\"")),
-        );
+        let missing = missing.map(|problem| format!("{problem}. Set it with \"quorumscale settings set\""));
+        self.cluster.report(Concern::Settings, missing.or_else(|| self.restored_lists_warning(view)));
         if **sender.borrow() != resolved.config {
             tracing::info!(version = view.settings_version(), "applying the cluster's settings");
         }

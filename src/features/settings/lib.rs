@@ -44,6 +44,7 @@ mod examples;
 mod follow;
 mod initial;
 mod reseal;
+mod restored_lists;
 #[cfg(test)]
 mod tests;
 
@@ -74,6 +75,8 @@ pub struct TailnetSettings {
     file: Arc<Config>,
     /// The values that this replica reported before it started, or `None` if it is new.
     previous_report: Option<Arc<FileSettings>>,
+    /// The keys with `allowed_*` lists that were edited in the file since that report.
+    edited_lists: Vec<&'static str>,
     provider_check: Option<ProviderCheck>,
     virtual_ip_check: VirtualIpCheck,
     /// Held while a change is validated and written.
@@ -101,14 +104,17 @@ pub struct CurrentValue {
 impl TailnetSettings {
     /// Creates a handle for a replica whose local configuration is `file`.
     pub fn new(cluster: Cluster, file: Config) -> Self {
-        Self {
-            previous_report: cluster.view().file_settings(cluster.id()).cloned().map(Arc::new),
+        let view = cluster.view();
+        let settings = Self {
+            previous_report: view.file_settings(cluster.id()).cloned().map(Arc::new),
+            edited_lists: Vec::new(),
             cluster,
             file: Arc::new(file),
             provider_check: None,
             virtual_ip_check: |_| None,
             writing: Arc::default(),
-        }
+        };
+        Self { edited_lists: settings.find_edited_lists(&view), ..settings }
     }
 
     /// Returns a handle that writes through `cluster`, which is a caller's handle for the same tailnet.
@@ -200,7 +206,13 @@ impl TailnetSettings {
     }
 
     fn resolve(&self, stored: &SettingValues) -> Resolved {
+        self.resolve_over(stored, &self.cluster.view())
+    }
+
+    /// Builds the configuration that results if `stored` replaces the settings of `view`.
+    fn resolve_over(&self, stored: &SettingValues, view: &State) -> Resolved {
         let mut resolved = self.file.source.resolve(stored);
+        self.limit_to_restored_lists(&mut resolved.config, stored, view);
         // These defaults depend on tailnet-wide settings, but the listeners can't change without a restart.
         resolved.config.derp.server.clone_from(&self.file.derp.server);
         resolved.config.cluster.client_addresses.clone_from(&self.file.cluster.client_addresses);

@@ -113,6 +113,54 @@ async fn lists_from_an_old_image_do_not_replace_the_stored_ones() {
 }
 
 #[tokio::test]
+async fn restored_lists_apply_until_they_are_edited_or_stored() {
+    use quorumscale_state::generation;
+    let file = |users: &str| PROVIDER.replace('}', &format!(", allowed_users: [{users}]}}"));
+    let current = World::new(&file("ann@example.com, bob@example.com"));
+    current.settings.apply_allow_lists(&WriteContext::default()).await.unwrap();
+    let start = |yaml: &str| World::with_files(yaml, &[], Some(&current.settings.cluster));
+    let copy = || {
+        let view = current.view();
+        let rows = view.rows().chain([generation::pending_row(&view, view.clock())]);
+        State::load(rows.map(|row| (row.key, row.value.unwrap_or_default()))).unwrap()
+    };
+    // Returns the list for logins, and the one for the state.
+    let users = |yaml: &str, stored: &SettingValues| {
+        let (world, copy) = (start(yaml), copy());
+        let for_state = world.settings.lists_for_state(stored, &copy).0.0.remove("http://127.0.0.1:1").unwrap().users;
+        let for_logins = world.settings.resolve_over(stored, &copy).config.oidc[0].allowed_users.join(" ");
+        [for_logins, Vec::from_iter(for_state).join(" ")].map(|list| list.replace("@example.com", ""))
+    };
+    let none = SettingValues::new();
+    assert_eq!(current.settings.restored_lists_warning(&copy()), None);
+
+    // The first start has no provider, like the file that `setup` writes.
+    start("").report_as(1);
+    for (yaml, for_logins) in [
+        (file("ann@example.com, bob@example.com, contractor@example.com"), "ann bob"),
+        (file("bob@example.com, contractor@example.com"), "bob"),
+        (file("contractor@example.com"), "ann bob"),
+        (PROVIDER.to_owned(), "ann bob"),
+    ] {
+        assert_eq!(users(&yaml, &none), [for_logins, "ann bob"]);
+        assert!(start(&yaml).settings.restored_lists_warning(&copy()).unwrap().starts_with("oidc.allowed_users: "));
+    }
+    start(PROVIDER).report_as(1);
+    assert_eq!(users(PROVIDER, &none), ["ann bob"; 2], "a restart is not an edit");
+    assert_eq!(users(&file("eve@example.com"), &none), ["eve"; 2]);
+    let with_domain = start(&PROVIDER.replace('}', ", allowed_domains: [example.com]}"));
+    with_domain.report_as(1);
+    let restarted =
+        TailnetSettings::new(with_domain.settings.cluster.clone(), Config::clone(&with_domain.settings.file));
+    assert_eq!(restarted.resolve_over(&none, &copy()).config.oidc[0].allowed_domains, ["example.com"]);
+
+    let stored = SettingValues::from([("oidc.allowed_users", json!(["eve@example.com"]))]);
+    assert_eq!(users(PROVIDER, &stored), ["eve"; 2]);
+    current.set(json!({"oidc.allowed_users": ["eve@example.com"]})).await.unwrap();
+    assert_eq!(users(PROVIDER, &none), [""; 2], "unsetting a list should fall back to the file");
+}
+
+#[tokio::test]
 async fn public_issuer_is_stored_only_with_a_list_or_approval() {
     let world = World::new(PROVIDER);
     let error = world.set(json!({"oidc.issuer": "https://accounts.google.com"})).await.unwrap_err().to_string();

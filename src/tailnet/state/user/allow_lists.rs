@@ -11,6 +11,7 @@ use crate::table::AllowListTable;
 use crate::{Done, State, User};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 /// Who may log in through one provider. A user must match each list that is not empty.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -165,8 +166,15 @@ impl ProviderLists {
     }
 }
 
+impl State {
+    /// Returns the lists that were last applied to the users.
+    pub fn allow_lists(&self) -> Option<&Arc<ProviderLists>> {
+        self.tables.allow_lists.get(&())
+    }
+}
+
 fn stored(state: &State) -> Option<&ProviderLists> {
-    state.tables.allow_lists.get(&()).map(AsRef::as_ref)
+    state.allow_lists().map(AsRef::as_ref)
 }
 
 /// Returns true if the stored lists of a user's provider include them.
