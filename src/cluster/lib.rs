@@ -163,6 +163,11 @@ impl Cluster {
         self.replica.node.id()
     }
 
+    /// Returns true if this replica is a member of the cluster, and there is no other.
+    pub fn is_only_member(&self) -> bool {
+        self.replica.node.members().into_keys().eq([self.id()])
+    }
+
     /// Returns a random number that identifies this run of the replica's process.
     pub fn incarnation(&self) -> u64 {
         self.replica.node.incarnation()

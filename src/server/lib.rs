@@ -9,6 +9,7 @@ mod declared_routes;
 mod deflector;
 mod directory_permissions;
 mod dns_records;
+mod first_start;
 mod former_url;
 mod funnel;
 mod identity;
@@ -58,6 +59,7 @@ use quorumscale_util::live::Live;
 use quorumscale_util::outbound::Outbound;
 use quorumscale_util::supervisor::{spawn_cancellable, spawn_until, supervised, supervised_until};
 
+use first_start::{Attempt, FirstStart};
 use routers::{Components, Routers};
 pub use sockets::check_listeners;
 pub use startup_files::check as check_files;
@@ -100,10 +102,18 @@ impl StartError {
 ///
 /// The future is boxed so that it is compiled once, in this crate, rather than in every binary.
 pub fn run(config: Config) -> LocalBoxFuture<'static, Result<(), StartError>> {
-    Box::pin(serve(config))
+    Box::pin(async move {
+        let mut attempt = None;
+        let result = serve(config, &mut attempt).await;
+        if let Some(failed) = attempt {
+            failed.undo().await;
+        }
+        result
+    })
 }
 
-async fn serve(mut config: Config) -> Result<(), StartError> {
+/// Leaves a first start in `attempt` if it fails before it serves anyone.
+async fn serve(mut config: Config, attempt: &mut Option<Attempt>) -> Result<(), StartError> {
     log::start(&config.log);
     let watchdog = watchdog::Watchdog::start().map_err(|e| StartError::new("watchdog", e))?;
     config.limits = listener_limiter::within_open_files(config.limits);
@@ -111,7 +121,9 @@ async fn serve(mut config: Config) -> Result<(), StartError> {
     let mut signals = Signals::new().map_err(|e| StartError::new("signals", e))?;
     directory_permissions::prepare(&config)?;
     predecessor::check_data(&config)?;
-    let first_start = predecessor::FirstStart::of(&config.data_dir);
+    // Pods join each other without an admin, so another may be about to rely on this one.
+    let first_start = FirstStart::of(&config.data_dir, predecessor::marker_path(&config))
+        .filter(|_| config.cluster.stateful_set.is_none());
     startup_files::check(&config).await.into_result()?;
     let stop = CancellationToken::new();
     // Bind the sockets first, so that a port conflict is reported before anything is written.
@@ -126,6 +138,7 @@ async fn serve(mut config: Config) -> Result<(), StartError> {
     } else {
         Cluster::start(cluster_options::of(&config)).await.map_err(|e| StartError::new("starting the cluster", e))?
     };
+    *attempt = first_start.map(|first_start| Attempt { first_start, cluster: cluster.clone(), stop: stop.clone() });
     cluster.install_clock();
     cluster.install_gate();
     let history = History::new(&cluster);
@@ -135,7 +148,7 @@ async fn serve(mut config: Config) -> Result<(), StartError> {
     }
     // No node may join before the names of the extra DNS records are reserved.
     let names_reserved = cluster.hold_clients();
-    predecessor::take_over(&config, &cluster, first_start, &stop).await?;
+    predecessor::take_over(&config, &cluster, &stop).await?;
     if let PolicySource::File(Some(path)) = &config.policy {
         policy_file::check_first(path, &cluster.view()).await?;
     }
@@ -209,6 +222,7 @@ async fn serve(mut config: Config) -> Result<(), StartError> {
         spawn_until(&stop, acme.follow(reload_certificate.clone(), stop.clone()));
     }
     let ports = sockets.listen()?;
+    *attempt = None;
     let deflector = deflector::Deflector::new(&ports.public);
     let shared_ports = funnel::start(&live, &cluster, &policies, &proxies, &stop);
     let limiter = || listener_limiter::ListenerLimiter::new(config.limits, proxies.clone());

@@ -1,9 +1,6 @@
 //! Takes over from Headscale when the server is started with its configuration and data.
 
-mod first_start;
 mod import_marker;
-
-pub use first_start::FirstStart;
 
 use super::StartError;
 use import_marker::ImportMarker;
@@ -16,7 +13,7 @@ use quorumscale_import::headscale::{self, Sources};
 use quorumscale_state::{PackedImport, State, Time};
 use quorumscale_util::supervisor::spawn_cancellable;
 use rustix::process::{FlockType, fcntl_getlk};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use tokio_util::sync::CancellationToken;
 
@@ -28,13 +25,13 @@ pub fn check_data(config: &Config) -> Result<(), StartError> {
     marker.map_or(Ok(()), |marker| marker.check_absent(config))
 }
 
+/// Returns the file that records an automatic import.
+pub fn marker_path(config: &Config) -> Option<PathBuf> {
+    Some(ImportMarker::of(&Predecessor::of(config)?)?.0)
+}
+
 /// Imports Headscale's database into an empty single server. In any other setup, warns while the tailnet is empty.
-pub async fn take_over(
-    config: &Config,
-    cluster: &Cluster,
-    first_start: Option<FirstStart>,
-    stop: &CancellationToken,
-) -> Result<(), StartError> {
+pub async fn take_over(config: &Config, cluster: &Cluster, stop: &CancellationToken) -> Result<(), StartError> {
     let Some(predecessor) = Predecessor::of(config) else { return Ok(()) };
     let marker = ImportMarker::of(&predecessor);
     if !is_empty(&cluster.view()) {
@@ -85,10 +82,6 @@ pub async fn take_over(
         mark(marker.as_ref(), cluster);
         return Ok(());
     };
-    cluster.clone().shutdown().await;
-    if let Some(first_start) = first_start {
-        first_start.undo();
-    }
     let error = match error.downcast::<StartError>() {
         Ok(repeated) => return Err(*repeated),
         Err(error) => error,

@@ -128,7 +128,21 @@ async fn first_start_imports_or_explains_why_not() {
         assert!(!cluster.replica_dir(1).join("data").join(name).exists(), "{name} would block a restore");
     }
 
+    // This start fails after it has imported the database and stored the initial settings.
     std::fs::copy(original, &database).unwrap();
+    let initial = cluster.replica_dir(1).join("data/initial-settings.json");
+    std::fs::write(&initial, r#"{"node.expiry": "9d"}"#).unwrap();
+    let relay = "derp:\n  server:\n    enabled: true";
+    let no_relay = format!("derp:\n  urls: [\"https://{}:1/map\"]\n  server:\n    enabled: false", cluster.address(1));
+    cluster.reconfigure(1, relay, &no_relay);
+    cluster.start_replica(1);
+    let error = cluster.wait_for_failure(1).await;
+    assert!(error.contains("imported from") && error.contains("no relay is available"), "{error}");
+    assert!(!cluster.replica_dir(1).join("data/store").exists() && !keys.path().join("db.sqlite.imported").exists());
+    assert_eq!(std::fs::read_to_string(&initial).unwrap(), r#"{"node.expiry": "9d"}"#);
+    std::fs::remove_file(initial).unwrap();
+    cluster.reconfigure(1, &no_relay, relay);
+
     let running = rusqlite::Connection::open(&database).unwrap();
     running.pragma_update(None, "journal_mode", "wal").unwrap();
     running.query_row("SELECT count(*) FROM nodes", [], |_| Ok(())).unwrap();

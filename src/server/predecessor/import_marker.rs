@@ -17,7 +17,7 @@ const RECENT: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// A file that prevents a second automatic import.
 #[derive(Clone)]
-pub struct ImportMarker(PathBuf);
+pub struct ImportMarker(pub(super) PathBuf);
 
 impl ImportMarker {
     /// Returns `None` if the server never imports automatically.
