@@ -111,7 +111,7 @@ async fn import(
     }
     if let Some(marker) = marker {
         marker.check_absent(config)?;
-        marker.check_first_import(last_change(&sources.config.database))?;
+        marker.check_writable()?;
     }
     let data = headscale::read(sources).await?;
     if !data.report.problems.is_empty() {

@@ -7,13 +7,9 @@ use rustix::fs::Access;
 use std::fs::File;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
-use std::time::{Duration, SystemTime};
 
 /// The marker's name is that of the SQLite database, or with PostgreSQL of the Noise key, followed by this.
 pub const SUFFIX: &str = ".imported";
-
-/// Headscale was running until its replacement, so a database that is older than this may have been imported before.
-const RECENT: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// A file that prevents a second automatic import.
 #[derive(Clone)]
@@ -46,19 +42,16 @@ impl ImportMarker {
         Err(StartError::new(format!("data_dir {} has no data", config.data_dir.display()), reason))
     }
 
-    /// Returns an error if an earlier import cannot be ruled out. A read-only directory has no marker, so the time of
-    /// the database's `last_change` is the only evidence there.
-    pub fn check_first_import(&self, last_change: Option<SystemTime>) -> Result<(), String> {
-        let is_old = last_change.and_then(|time| time.elapsed().ok()).is_some_and(|age| age > RECENT);
-        if !is_old || rustix::fs::access(self.directory(), Access::WRITE_OK).is_ok() {
-            return Ok(());
-        }
-        Err(format!(
-            "it has not changed for more than a day, and {} is read-only, so an earlier import would have left no record. \
-             If this server has lost its data, mount that data or run \"quorumscale backup restore FILE\". If this is the \
-             first import, make the directory writable",
-            self.directory().display()
-        ))
+    /// Returns an error if the marker cannot be written. A first import then looks the same as the loss of `data_dir`.
+    pub fn check_writable(&self) -> Result<(), String> {
+        rustix::fs::access(self.directory(), Access::WRITE_OK).map_err(|_| {
+            format!(
+                "{} is read-only, so an earlier import would have left no record. If this server has lost its data, mount \
+                 that data or run \"quorumscale backup restore FILE\". If this is the first import, make the directory \
+                 writable",
+                self.directory().display()
+            )
+        })
     }
 
     /// Creates the file unless it exists.
@@ -78,7 +71,7 @@ impl ImportMarker {
     }
 
     fn directory(&self) -> &Path {
-        self.0.parent().unwrap_or(Path::new("."))
+        self.0.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."))
     }
 }
 
@@ -87,13 +80,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn read_only_directory_is_imported_only_while_its_database_is_recent() {
+    fn read_only_directory_is_never_imported_automatically() {
         let dir = tempfile::tempdir().unwrap();
         // Not even root can write to a directory that doesn't exist.
         let [writable, read_only] = ["db.imported", "missing/db.imported"].map(|it| ImportMarker(dir.path().join(it)));
-        let [recent, old] = [RECENT / 2, RECENT * 2].map(|age| Some(SystemTime::now() - age));
-        assert_eq!(writable.check_first_import(old), Ok(()));
-        assert_eq!(read_only.check_first_import(recent), Ok(()));
-        assert!(read_only.check_first_import(old).unwrap_err().contains("missing is read-only"));
+        assert_eq!(writable.check_writable(), Ok(()));
+        assert!(read_only.check_writable().unwrap_err().contains("missing is read-only"));
     }
 }
