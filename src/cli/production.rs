@@ -8,6 +8,10 @@ use quorumscale_state::restoration::CopyStatus;
 pub(super) const EFFECTS: &str = "A production cluster takes over the old cluster's DNS records, virtual IP and backup \
     storage, and sends webhooks and email.";
 
+/// The warning before a restore or recovery of data that the previous release can still read.
+pub(super) const ENDS_DOWNGRADE: &str = "the new cluster CANNOT be downgraded, even if its data format is held. To keep that \
+    option, restore or recover with the previous release instead.";
+
 /// The file in `data_dir` with the report of a rehearsal.
 pub(super) const REPORT_FILE: &str = "rehearsal-report.txt";
 

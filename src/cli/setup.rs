@@ -116,6 +116,9 @@ pub(super) async fn run(context: &mut Context<'_>, setup: &Setup) -> Result<(), 
         {
             context.warn(&running.to_string());
         }
+        if opened.backup.state().can_downgrade() {
+            context.warn(production::ENDS_DOWNGRADE);
+        }
         let status = setup.purpose.choose(context);
         restore(context, &paths, address, &entry, certificate.as_ref(), opened, status).await?;
         if !is_rehearsal {

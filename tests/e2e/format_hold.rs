@@ -125,6 +125,25 @@ async fn rolling_upgrade_of_one_server_is_held_by_its_configuration() {
     assert!(cluster.cli(1, "users list").contains("bob"));
 }
 
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs the previous release: make check-all"]
+async fn rolling_upgrade_cannot_be_undone_after_a_restore() {
+    let (mut cluster, _) = start(1, vec![("QUORUMSCALE_UPGRADE_HOLD_FORMAT".into(), "true".into())]).await;
+    cluster.upgrade(1).await;
+    shows_hold(&cluster, true).await;
+    let (file, passphrase) = (cluster.dir().join("held"), cluster.file("passphrase", "plinth gazebo walrus"));
+    let backup = format!("{} --passphrase-file {passphrase}", file.display());
+    cluster.cli(1, &format!("backup save {backup}"));
+    cluster.stop(1).await;
+    std::fs::remove_dir_all(cluster.replica_dir(1).join("data")).unwrap();
+    let output = cluster.run(1, &format!("backup restore {backup} --force").split(' ').collect::<Vec<_>>());
+    assert!(output.status.success() && String::from_utf8_lossy(&output.stderr).contains("CANNOT be downgraded"));
+    cluster.start_replica(1);
+    cluster.status_contains(1, "0.5.0 cannot read the data", true).await;
+    shows_hold(&cluster, false).await;
+    assert!(cluster.cli(1, "cluster upgrade hold").contains("CANNOT go back"));
+}
+
 /// A cluster that 0.5.0 created has entries of older formats at the start of its log, which a new replica must not
 /// replay.
 #[tokio::test(flavor = "multi_thread")]

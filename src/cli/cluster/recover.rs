@@ -8,11 +8,12 @@ use crate::cli::context::Context;
 use crate::cli::error::Error;
 use crate::cli::production;
 use crate::cli::table::{Cell, Table, TableStyle};
+use quorumscale_api::route::V1;
 use quorumscale_cluster::recover::{Recovery, RecoveryPlan, Survivors};
 use quorumscale_cluster::stateful_set::stored_id;
 use quorumscale_state::ReplicaId;
 use quorumscale_state::restoration::CopyStatus;
-use serde_json::json;
+use serde_json::{Value, json};
 
 pub(super) async fn run(context: &mut Context<'_>, is_production: bool) -> Result<(), Error> {
     let config = quorumscale_config::load(context.globals.config.as_deref(), &context.environment)
@@ -21,6 +22,10 @@ pub(super) async fn run(context: &mut Context<'_>, is_production: bool) -> Resul
     let running = running_pod(context, &config).await?;
     check_data_dir_owner(&config.data_dir)?;
     if let Some(id) = running {
+        let status: Value = context.client()?.call("reading the data format", V1::getCluster).await?;
+        if status["has_earlier_format"] == true {
+            context.warn(production::ENDS_DOWNGRADE);
+        }
         return stateful_set::request_recovery(context, &config, id, is_production);
     }
     let stored = match config.cluster.stateful_set {
@@ -40,6 +45,9 @@ pub(super) async fn run(context: &mut Context<'_>, is_production: bool) -> Resul
     context.eprintln(describe(&plan, context.terminal.style()).trim_end());
     if let Some(refusal) = plan.refusal() {
         return Err(Error::message(refusal));
+    }
+    if recovery.ends_downgrade() {
+        context.warn(production::ENDS_DOWNGRADE);
     }
     if !context.confirm(&format!(
         "Only continue if the other replicas are permanently lost. Create a new cluster from replica {id}?"

@@ -199,6 +199,9 @@ async fn restore(
         config.cluster.id,
         config.data_dir.display()
     ));
+    if prepared.backup().state().can_downgrade() {
+        context.warn(production::ENDS_DOWNGRADE);
+    }
     if !context.confirm(&format!("Do you want to restore into {}?", config.data_dir.display())) {
         return context.show("Snapshot not restored", &json!({ "Result": "Snapshot not restored" }));
     }

@@ -78,6 +78,7 @@ pub struct Recovery {
     contents: StoreContents,
     plan: RecoveryPlan,
     status: CopyStatus,
+    ends_downgrade: bool,
 }
 
 impl Recovery {
@@ -123,7 +124,7 @@ impl Recovery {
             CopyStatus::Rehearsal => CopyStatus::Rehearsal,
             CopyStatus::Confirmed | CopyStatus::Unconfirmed => CopyStatus::Unconfirmed,
         };
-        Ok(Self { own, secrets, contents, plan, status })
+        Ok(Self { own, secrets, contents, plan, status, ends_downgrade: state.can_downgrade() })
     }
 
     /// Sets the status of the new cluster, which is otherwise unconfirmed. A rehearsal remains one.
@@ -134,6 +135,11 @@ impl Recovery {
     /// Returns the status that the new cluster will have.
     pub fn status(&self) -> CopyStatus {
         self.status
+    }
+
+    /// Returns true if the previous release can read the data now, but not after the recovery.
+    pub fn ends_downgrade(&self) -> bool {
+        self.ends_downgrade
     }
 
     pub fn plan(&self) -> &RecoveryPlan {

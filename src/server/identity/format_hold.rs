@@ -17,9 +17,14 @@ pub(super) async fn announced_format(cluster: &Cluster, settings: &TailnetSettin
     // The hold may have been set while this replica was stopped.
     let is_unknown = !is_announced && !is_set() && cluster.linearizable().await.is_err();
     let note = is_set().then(|| {
-        "the data format is held, so all replicas can go back to 0.5.0. This holds back the new rules of this release: \
-         run \"quorumscale cluster upgrade finish\" to get them"
-            .to_owned()
+        let effect = match view.can_downgrade() {
+            true => "so all replicas can go back to 0.5.0",
+            false => "but 0.5.0 cannot read the data since it was restored or recovered",
+        };
+        format!(
+            "the data format is held, {effect}. This holds back the new rules of this release: run \"quorumscale cluster \
+             upgrade finish\" to get them"
+        )
     });
     let version = view.replica(cluster.id()).map(|own| &own.version);
     let holder = view.replicas().find(|it| Some(&it.version) == version && it.command_format < COMMAND_FORMAT);

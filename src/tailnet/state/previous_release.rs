@@ -44,6 +44,12 @@ impl State {
     pub fn has_current_rules(&self) -> bool {
         self.command_format() == COMMAND_FORMAT
     }
+
+    /// Returns true if the previous release can read the data. It cannot read the generation that a restore or recovery
+    /// by this release adds. The state must be the default tailnet's.
+    pub fn can_downgrade(&self) -> bool {
+        self.command_format() < COMMAND_FORMAT && crate::generation::takeover(self).is_none()
+    }
 }
 
 /// Returns true if the previous release can apply a command. Others are not written until the upgrade is finished.

@@ -261,7 +261,7 @@ async fn status(
         has_tls: options.has_tls,
         certificate_end: end.map(|end| end.to_string()),
         certificate_overdue: end.is_some_and(|end| end <= now || !is_renewing && end.since(now) < RENEWAL_OVERDUE),
-        has_earlier_format: view.command_format() < quorumscale_state::COMMAND_FORMAT,
+        has_earlier_format: view.can_downgrade(),
         nodes: view.node_count(),
         nodes_online: view.online_count(),
         has_policy: view.policy().is_some_and(|policy| !policy.text.trim().is_empty()),

@@ -71,6 +71,15 @@ fn generation_orders_siblings_and_survives_a_wrong_clock() {
 }
 
 #[test]
+fn copy_cannot_downgrade_although_it_holds_the_format() {
+    let mut world = World::with_format(settings(), quorumscale_state::PREVIOUS_FORMAT);
+    assert!(world.state.can_downgrade() && !World::with(settings()).state.can_downgrade());
+    let source = world.state.clone();
+    world.become_copy(&source, CopyStatus::Confirmed);
+    assert!(!world.state.has_current_rules() && !world.state.can_downgrade());
+}
+
+#[test]
 fn confirmation_orders_copies_even_if_one_starts_late() {
     let original = World::with(settings());
     let mut newer = copy_after(&original, CopyStatus::Confirmed, 60);
