@@ -51,11 +51,14 @@ pub async fn revoke_unlisted_roles(cluster: &Cluster, providers: &[Oidc]) -> Res
 /// Returns true if `providers` would take the admin role from `user` and leave no admin who can sign in. The removal of
 /// the user's provider doesn't count, because the admins of its replacement can log in only afterward.
 pub fn demotes_last_admin(state: &State, user: &User, current: &[Oidc], providers: &[Oidc]) -> bool {
+    // The caller's pending demotion can still be applied after a change that lists them again. They count as the
+    // remaining admin only if `current` lists no other admin whom the change could keep.
+    let has_listed_admin = state.users().any(|it| state.can_administer(it) && lower_role(state, it, current).is_none());
     let remains_admin = |admin: &User| {
         let is_assigned = || person(state, admin.id).roles.is_some_and(|roles| roles.assigned == Role::Admin);
         let is_listed = |rules: &[Oidc]| lower_role(state, admin, rules).is_none();
         // Roles are lowered after the settings are written, so an admin missing from `current` is about to be demoted.
-        let keeps_role = is_listed(providers) && (admin.id == user.id || is_listed(current));
+        let keeps_role = is_listed(providers) && (is_listed(current) || (admin.id == user.id && !has_listed_admin));
         state.can_administer(admin) && (keeps_role || is_assigned())
     };
     state.can_administer(user)

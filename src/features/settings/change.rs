@@ -54,8 +54,8 @@ pub enum ChangeProblem {
     #[error("clients need a relay, and this replica's built-in relay is disabled: keep derp.urls or derp.map")]
     LastRelayRemoved,
     #[error(
-        "this change would demote you, and {0} is the last admin who can sign in: keep your entry in oidc.roles.admin \
-         until another admin has signed in"
+        "{0} would be the last admin who can sign in, and this change or a concurrent one demotes them: keep the \
+         current entries in oidc.roles.admin until another admin has signed in"
     )]
     LastAdmin(String),
     /// Every attempt conflicted with a concurrent change.

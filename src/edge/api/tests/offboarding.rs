@@ -202,4 +202,8 @@ async fn last_admin_cannot_remove_their_group_from_the_roles() {
     let disable = format!("/user/{}/disable", world.cluster.view().user_by_name("erin").unwrap().id.0);
     let response = key.call(&api, "POST", &disable, Value::Null).await;
     assert!(response.status == 409 && response.text.contains("dana would be the last admin"), "{}", response.text);
+    // Her demotion could also follow a change that lists her again, so that change must keep the other admin.
+    let response = key.call(&api, "PATCH", "/settings", admins(&["ops"])).await;
+    assert!(response.status == 409 && response.text.contains("dana would be the last admin"), "{}", response.text);
+    key.ok(&api, "PATCH", "/settings", admins(&["it", "ops"])).await;
 }
