@@ -75,7 +75,9 @@ async fn admin_plays_a_recording() {
     drop(auditor);
 
     let browser = signed_in(&cluster, 1, "admin").await;
-    for (content, lines) in [(format!("{header}\n[0, \"o\", \"cut o"), "1 line"), ("x\ny\n".into(), "2 lines")] {
+    for (content, lines) in
+        [(format!("{header}\n[0, \"o\", \"cut o"), "1 line"), ("x\ny\n[0, \"o\", \"z\", 1]\n".into(), "3 lines")]
+    {
         std::fs::write(day.join(format!("{id}.cast")), content).expect("a file");
         open_page(&browser, "#/recording").await;
         browser.shows("Damaged", PAGE_TIMEOUT).await;

@@ -72,7 +72,9 @@ function parse({ text, isTruncated }) {
   });
   const events = [];
   let [time, recorded] = [0, 0];
-  const valid = lines.filter((line) => Array.isArray(line) && Number.isFinite(line[0]) && typeof line[2] === "string");
+  const valid = lines.filter(
+    (line) => Array.isArray(line) && line.length === 3 && Number.isFinite(line[0]) && typeof line[2] === "string",
+  );
   const damagedLines = lines.length - valid.length + (header?.version === 2 ? 0 : 1);
   for (const [at, kind, output] of valid) {
     if (kind !== "o") continue;
