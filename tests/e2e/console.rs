@@ -2,6 +2,7 @@
 
 mod approve;
 mod audit;
+mod claims;
 mod clones;
 mod components;
 mod diagnose;

@@ -146,8 +146,9 @@ export async function matchingRules(subject, policy) {
  * @param {string} destination
  * @param {string} protocol
  * @param {string} policy
+ * @param {boolean} isDraft
  */
-export async function allowedSources(destination, protocol, policy) {
+export async function allowedSources(destination, protocol, policy, isDraft) {
   const { sources, notes } = await request("POST", "/policy/explain/sources", { destination, protocol, policy });
   const rows = sources.map(({ user, node, nodeId, tags, destinations }) => [
     user || nameList(tags),
@@ -156,7 +157,7 @@ export async function allowedSources(destination, protocol, policy) {
   ]);
   const save = () =>
     downloadCsv(
-      `access-${new Date().toISOString().slice(0, 10)}.csv`,
+      `access-${new Date().toISOString().slice(0, 10)}${isDraft ? "-draft" : ""}.csv`,
       ["Destination", "Protocol", "User", "Email", "Machine", "Machine ID", "Tags", "Reaches"],
       sources.map(({ user, email, node, nodeId, tags, destinations }) => [
         destination,

@@ -29,9 +29,14 @@ const isSet = (/** @type {string} */ name) => /^(tag|group|autogroup):|@/.test(n
  */
 export async function answer(app, question, askAgain) {
   if (app.isMember) return report(app, await request("POST", "/diagnose", question));
-  const [draft, isDraft] = [new Draft(await activePolicy()), query().get("version") === "draft"];
+  const draft = new Draft(await activePolicy());
+  const isDraft = draft.hasChanges && query().get("version") === "draft";
   const policy = isDraft ? draft.text : draft.original;
-  if (!question.source) return whoCanReach(question, policy);
+  if (!question.source)
+    return [
+      isDraft && help("This checks your draft, not the active policy."),
+      await whoCanReach(question, policy, isDraft),
+    ];
   const source = await identifySource(question.source, draft.original);
   if (question.destination)
     return [
@@ -65,11 +70,12 @@ async function identifySource(typed, policy) {
 /**
  * @param {Question} question
  * @param {string} policy
+ * @param {boolean} isDraft
  */
-async function whoCanReach({ destination, protocol }, policy) {
+async function whoCanReach({ destination, protocol }, policy, isDraft) {
   const { login, target, port } = splitDestination(destination);
   if (port && !login)
-    return Promise.all([allowedSources(destination, protocol, policy), matchingRules(destination, policy)]);
+    return Promise.all([allowedSources(destination, protocol, policy, isDraft), matchingRules(destination, policy)]);
   if (!isSet(target)) throw new Error(`Add a port to see who can reach it, as in ${target}:443.`);
   const names = ["*", target, target.startsWith("tag:") ? "autogroup:tagged" : "autogroup:member"];
   const rows = ruleRows(policy).filter(
