@@ -84,6 +84,8 @@ async fn start_in_lab(site: &mut Site, flags: &str) -> (u64, Knot) {
     let record = format!("{NAME}. A {}", site.cluster.address(copy));
     let resolver = Knot::start(site.cluster.network().command(copy), address, &record).await;
     site.cluster.reconfigure(copy, &format!("['{}']", site.name_server()), &format!("['{address}']"));
+    // The lab uses production's configuration. A replica that reaches another cluster in `cluster.peers` doesn't start.
+    (1..=3).for_each(|id| site.cluster.network().partition(copy, id));
     site.cluster.start_replica(copy);
     site.cluster.healthy().await;
     site.join(Some(copy)).await.expect("a copy serves the clients that reach it");
