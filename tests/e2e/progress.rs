@@ -123,12 +123,43 @@ async fn leader_with_only_its_peer_port_hands_over() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs root for network namespaces"]
 async fn leader_that_cannot_reach_a_webhook_hands_over() {
+    hands_over_if_dropped("").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root for network namespaces"]
+async fn leader_whose_webhook_stalls_after_connecting_hands_over() {
+    hands_over_if_dropped("-m length --length 200:65535").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root for network namespaces"]
+async fn webhook_that_stalls_for_everyone_keeps_the_leader() {
+    let cluster = cluster_in_namespaces().await;
+    let (receiver, leader) = (subscribe(&cluster).await, cluster.leader(1).await);
+    let port = receiver.url.rsplit(':').next().expect("a port");
+    let rule = format!("iptables -w -A OUTPUT -p tcp --dport {port} -m length --length 200:65535 -j DROP");
+    (1..=3).for_each(|id| cluster.network().shell(id, &rule));
+    cluster.create_user(leader, "alice");
+    // This is long enough for two rounds of probes and a transfer.
+    for _ in 0..30 {
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        assert_eq!(cluster.leader(1).await, leader);
+    }
+    assert!(!cluster.status_text(leader).contains("it cannot connect to"));
+    assert_eq!(receiver.log().requests, 0);
+}
+
+/// Drops the leader's packets to a webhook if they match an iptables `filter`.
+async fn hands_over_if_dropped(filter: &str) {
     let cluster = cluster_in_namespaces().await;
     let (receiver, leader) = (subscribe(&cluster).await, cluster.leader(1).await);
     let port = receiver.url.rsplit(':').next().expect("a port");
 
     let address = cluster.network().client_address(101);
-    cluster.network().shell(leader, &format!("iptables -w -A OUTPUT -d {address} -p tcp --dport {port} -j DROP"));
+    cluster
+        .network()
+        .shell(leader, &format!("iptables -w -A OUTPUT -d {address} -p tcp --dport {port} {filter} -j DROP"));
     cluster.create_user(leader, "alice");
     receiver.event("userCreated").await;
     let problem = format!("replica {leader}: it cannot connect to port {port} of {address}");

@@ -6,6 +6,7 @@ use hickory_proto::rr::rdata::tsig::TsigAlgorithm;
 use hickory_proto::rr::{Name, RData, Record, RecordType, TSigner};
 use quorumscale_state::Time;
 use quorumscale_util::outbound::Outbound;
+use quorumscale_util::outbound::failures::Protocol;
 use quorumscale_util::sensitive::Sensitive;
 use std::error::Error;
 use std::time::Duration;
@@ -65,10 +66,12 @@ impl UpdateServer {
         let request = request.to_vec()?;
 
         let (host, port) = self.server.rsplit_once(':').ok_or("the address has no port")?;
-        let mut stream = Outbound::for_operators().connect(host.trim_matches(['[', ']']), port.parse()?).await?;
+        let (host, port) = (host.trim_matches(['[', ']']), port.parse::<u16>()?);
+        let (mut stream, attempt) = Outbound::for_operators().open(host, port, Protocol::Dns).await?;
         stream.write_all(&[&u16::try_from(request.len())?.to_be_bytes(), &request[..]].concat()).await?;
         let mut response = vec![0; stream.read_u16().await?.into()];
         stream.read_exact(&mut response).await?;
+        attempt.finish();
         match Message::from_vec(&response)?.metadata.response_code {
             ResponseCode::NoError => {
                 verifier.ok_or("the update was not signed")?.verify(&response)?;

@@ -5,8 +5,9 @@ mod proxy;
 #[cfg(test)]
 mod tests;
 
-use crate::outbound::failures::Destination;
+use crate::outbound::failures::{Attempt, Protocol};
 use crate::outbound::gate::{self, HeldBack};
+use crate::outbound::probe::PADDING;
 use crate::outbound::{Outbound, RestrictedAddress};
 use crate::tls::{self, TrustError, TrustStore};
 use base64::Engine;
@@ -49,6 +50,8 @@ pub struct HttpClient {
     proxies: Proxies,
     /// Whether requests fail while the [`gate`] is closed.
     is_gated: bool,
+    /// Whether failures are recorded. Those of a probe are not, because they would cause further probes.
+    is_tracked: bool,
 }
 
 /// A TLS configuration that clones share. The default loads [`TrustStore::system`] for its first handshake, because
@@ -122,6 +125,8 @@ pub struct StreamingResponse {
     response: Response<Incoming>,
     /// The timeout for each chunk.
     idle: Duration,
+    /// Whether a proxy reports that it did not reach the server.
+    is_proxy_error: bool,
     _connection: (ConnectionGuard, Option<tokio::sync::OwnedSemaphorePermit>),
 }
 
@@ -184,13 +189,20 @@ impl HttpClient {
     /// bundle), because many servers use a private CA.
     pub fn new(limits: RequestLimits) -> Self {
         tls::log_problems();
-        Self { tls: ClientTls::default(), limits, guard: None, proxies: Proxies::from_env(), is_gated: true }
+        Self {
+            tls: ClientTls::default(),
+            limits,
+            guard: None,
+            proxies: Proxies::from_env(),
+            is_gated: true,
+            is_tracked: true,
+        }
     }
 
     /// Returns a client that trusts these CAs.
     pub fn with_roots(roots: TrustStore, limits: RequestLimits) -> Self {
         let tls = ClientTls(Arc::new(Arc::new(roots.client_config()).into()));
-        Self { tls, limits, guard: None, proxies: Proxies::from_env(), is_gated: true }
+        Self { tls, limits, guard: None, proxies: Proxies::from_env(), is_gated: true, is_tracked: true }
     }
 
     /// Ignores the proxy variables, for services that only this machine can reach.
@@ -204,7 +216,7 @@ impl HttpClient {
     }
 
     pub(crate) fn guarded(tls: ClientTls, limits: RequestLimits, guard: Outbound) -> Self {
-        Self { tls, limits, guard: Some(guard), proxies: Proxies::from_env(), is_gated: true }
+        Self { tls, limits, guard: Some(guard), proxies: Proxies::from_env(), is_gated: true, is_tracked: true }
     }
 
     /// Sends a GET request and returns the response body. Any status other than 200 is an error.
@@ -261,6 +273,19 @@ impl HttpClient {
         timeout(within, self.open(request)).await.map_err(|_| RequestError::HeaderTimeout(within))?
     }
 
+    /// Returns true if the server responds to an `OPTIONS` request that is longer than one packet. Has no timeout.
+    pub(crate) fn responds(self, host: &str, port: u16, is_https: bool) -> BoxFuture<'static, bool> {
+        let scheme = if is_https { "https" } else { "http" };
+        let url = format!("{scheme}://{}/", proxy::authority(&Origin { is_https, host, port }));
+        let request = Request::options(url).header("x-padding", "x".repeat(PADDING.into()));
+        let request = request.body(Full::new(Bytes::new()));
+        let client = Self { is_tracked: false, ..self };
+        Box::pin(async move {
+            let Ok(request) = request else { return false };
+            client.open(request).await.is_ok_and(|response| !response.is_proxy_error)
+        })
+    }
+
     /// Returns a boxed future, so that the HTTP and TLS clients are not compiled again in every crate that calls this.
     fn fetch(&self, request: Request<Bytes>) -> BoxFuture<'_, Result<Response<Bytes>, RequestError>> {
         Box::pin(async move {
@@ -296,7 +321,8 @@ impl HttpClient {
             Some(guard) => guard.reserve().await,
             None => None,
         };
-        let route = self.connect(&url).await?;
+        let (route, attempt) = self.connect(&url).await?;
+        let is_forwarded = matches!(route, Route::Proxy(..));
         let mut request = to_origin(request)?;
         let stream = match route {
             Route::Server(stream) => stream,
@@ -306,30 +332,45 @@ impl HttpClient {
             }
         };
         let (response, connection) = exchange(stream, request).await.map_err(RequestError::Http)?;
-        Ok(StreamingResponse { response, idle: self.limits.time, _connection: (connection, slot) })
+        let is_proxy_error = is_forwarded && matches!(response.status().as_u16(), 407 | 502..=504);
+        if !is_proxy_error {
+            attempt.finish();
+        }
+        Ok(StreamingResponse { response, idle: self.limits.time, is_proxy_error, _connection: (connection, slot) })
     }
 
-    fn connect<'a>(&'a self, url: &'a Uri) -> BoxFuture<'a, Result<Route, RequestError>> {
+    fn begin(&self, origin: &Origin<'_>, protocol: Protocol) -> Attempt {
+        let guard = self.guard.as_ref().unwrap_or(Outbound::for_operators());
+        Attempt::begin(guard.destination(origin.host, origin.port, protocol).filter(|_| self.is_tracked))
+    }
+
+    fn connect<'a>(&'a self, url: &'a Uri) -> BoxFuture<'a, Result<(Route, Attempt), RequestError>> {
         Box::pin(async move {
             if self.is_gated {
                 gate::check()?;
             }
             let origin = Origin::of(url)?;
+            let protocol = if origin.is_https { Protocol::Https } else { Protocol::Http };
             let Some(proxy) = self.proxies.select(url)? else {
+                let attempt = self.begin(&origin, Protocol::Tcp);
                 let stream = match &self.guard {
-                    Some(guard) => guard.connect_past_gate(origin.host, origin.port).await?,
-                    None => origin.connect().await?,
+                    Some(guard) => attempt.connect(Box::pin(guard.connect_permitted(origin.host, origin.port))).await?,
+                    None => attempt.connect(Box::pin(origin.connect())).await?,
                 };
-                return origin.secure(Box::new(stream), &self.tls).await.map(Route::Server);
+                let attempt = self.begin(&origin, protocol);
+                let stream = origin.secure(Box::new(stream), &self.tls).await?;
+                return Ok((Route::Server(stream), attempt));
             };
             if let Some(guard) = &self.guard {
                 guard.check_proxied(origin.host).await?;
             }
+            let attempt = self.begin(&origin, protocol);
             let stream = proxy.connect(&origin, &self.tls).await?;
-            match origin.is_https || proxy.is_socks() {
-                true => origin.secure(stream, &self.tls).await.map(Route::Server),
-                false => Ok(Route::Proxy(stream, proxy.authorization())),
-            }
+            let route = match origin.is_https || proxy.is_socks() {
+                true => Route::Server(origin.secure(stream, &self.tls).await?),
+                false => Route::Proxy(stream, proxy.authorization()),
+            };
+            Ok((route, attempt))
         })
     }
 }
@@ -353,9 +394,7 @@ impl<'u> Origin<'u> {
     }
 
     async fn connect(&self) -> Result<TcpStream, RequestError> {
-        let attempt =
-            Box::pin(async { crate::connect::to((self.host, self.port)).await.map_err(RequestError::Connect) });
-        Destination::new(self.host, self.port, true).track(attempt).await
+        crate::connect::to((self.host, self.port)).await.map_err(RequestError::Connect)
     }
 
     /// Starts TLS if the URL requires it.

@@ -157,7 +157,7 @@ impl Proxy {
     }
 }
 
-fn authority(Origin { host, port, .. }: &Origin) -> String {
+pub fn authority(Origin { host, port, .. }: &Origin) -> String {
     if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") }
 }
 

@@ -33,6 +33,18 @@ async fn answer_next(listener: &TcpListener, response: &str) -> String {
 }
 
 #[tokio::test]
+async fn probe_fails_if_the_proxy_does_not_reach_the_server() {
+    for (is_https, status, expected) in
+        [(false, "404 Not Found", true), (false, "502 Bad Gateway", false), (true, "403 Forbidden", false)]
+    {
+        let (client, proxy) = proxied(self_signed(vec![]).trust).await;
+        let (responds, head) = tokio::join!(client.responds("hooks.test", 81, is_https), answer_next(&proxy, status));
+        assert_eq!(responds, expected, "{status}");
+        assert!(head.starts_with(if is_https { "CONNECT hooks.test:81 " } else { "OPTIONS http://hooks.test:81/ " }));
+    }
+}
+
+#[tokio::test]
 async fn requests_go_through_the_proxy() {
     const CREDENTIALS: &str = "proxy-authorization: Basic dXNlcjpodW50ZXIy";
     let SelfSigned { trust, acceptor, .. } = self_signed(vec![]);

@@ -1,9 +1,10 @@
-//! Remembers the services that this process failed to connect to, so that replicas can compare which ones they reach.
+//! Remembers the services that this process failed to reach, so that replicas can compare which ones they reach.
 //!
 //! Hosted tailnets' services are left out, because their admins must not influence which replica leads.
 
-use super::{Outbound, gate};
+use super::{gate, probe};
 use crate::http_client::RequestError;
+use futures::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -11,76 +12,107 @@ use std::time::{Duration, Instant};
 use tokio::net::TcpStream;
 
 /// Bounds the memory, and the probes of each round.
-const MAX_DESTINATIONS: usize = 16;
+pub const MAX_DESTINATIONS: usize = 16;
 /// A newer attempt may still be in progress.
 const MIN_AGE: Duration = Duration::from_secs(5);
-/// Below the timeout of a call between replicas.
-const PROBE_TIMEOUT: Duration = Duration::from_millis(1500);
 
 /// The first and the latest attempt since the last success.
 type Attempts = BTreeMap<Destination, (Instant, Instant)>;
 
 static ATTEMPTS: Mutex<Attempts> = Mutex::new(BTreeMap::new());
 
-/// The address of a service.
+/// The address of a service, and the layer at which it is used.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Destination {
-    host: String,
-    port: u16,
+    pub(super) host: String,
+    pub(super) port: u16,
     /// Whether a cluster operator configured the service, so that it may run on a replica's host.
-    may_be_local: bool,
+    pub(super) may_be_local: bool,
+    pub(super) protocol: Protocol,
 }
 
-/// Returns the services that have accepted no connection since an attempt within `max_age`.
+/// The layer at which an attempt failed. A probe goes as far, and no further.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Protocol {
+    Tcp,
+    Http,
+    Https,
+    Smtp,
+    SmtpTls,
+    SmtpStartTls,
+    Dns,
+}
+
+/// An exchange with a service. It counts as failed unless it is finished, for example if the caller times out.
+#[must_use]
+pub struct Attempt(Option<Destination>);
+
+/// Returns the services that have not responded since an attempt within `max_age`.
 pub fn recent(max_age: Duration) -> Vec<Destination> {
     let attempts = attempts();
     let failing = attempts.iter().filter(|(_, (first, last))| first.elapsed() >= MIN_AGE && last.elapsed() < max_age);
     failing.map(|(destination, _)| destination.clone()).collect()
 }
 
-impl Destination {
-    pub(crate) fn new(host: &str, port: u16, may_be_local: bool) -> Self {
-        Self { host: host.into(), port, may_be_local }
+impl Attempt {
+    /// Starts an attempt, which is not recorded without a destination.
+    pub(crate) fn begin(destination: Option<Destination>) -> Self {
+        if let Some(destination) = &destination {
+            let (mut attempts, now) = (attempts(), Instant::now());
+            attempts.entry(destination.clone()).or_insert((now, now)).1 = now;
+            if attempts.len() > MAX_DESTINATIONS
+                && let Some(oldest) = attempts.iter().min_by_key(|(_, (_, last))| *last).map(|(key, _)| key.clone())
+            {
+                attempts.remove(&oldest);
+            }
+        }
+        Self(destination)
     }
 
-    /// Records the result of a connection attempt. An attempt that is dropped at the caller's timeout has failed.
-    pub(crate) async fn track(
+    /// Records that the service has responded, even if with an error.
+    pub fn finish(self) {
+        if let Some(destination) = self.0 {
+            attempts().remove(&destination);
+        }
+    }
+
+    /// Finishes the attempt unless the connection fails.
+    pub(crate) async fn connect(
         self,
-        attempt: impl Future<Output = Result<TcpStream, RequestError>>,
+        connecting: BoxFuture<'_, Result<TcpStream, RequestError>>,
     ) -> Result<TcpStream, RequestError> {
-        self.begin();
-        let result = attempt.await;
+        let result = connecting.await;
         if !matches!(result, Err(RequestError::Connect(_))) {
-            attempts().remove(&self);
+            self.finish();
         }
         result
     }
+}
 
-    /// Returns true if the service accepts a connection. Sends no data.
-    pub async fn probe(&self) -> bool {
-        let guard = if self.may_be_local { Outbound::for_operators().clone() } else { Outbound::default() };
-        let attempt = tokio::time::timeout(PROBE_TIMEOUT, guard.connect_permitted(&self.host, self.port));
-        let is_reachable = gate::check().is_ok() && matches!(attempt.await, Ok(Ok(_)));
-        if is_reachable {
-            attempts().remove(self);
-        }
-        is_reachable
-    }
-
-    fn begin(&self) {
-        let (mut attempts, now) = (attempts(), Instant::now());
-        attempts.entry(self.clone()).or_insert((now, now)).1 = now;
-        if attempts.len() > MAX_DESTINATIONS
-            && let Some(oldest) = attempts.iter().min_by_key(|(_, (_, last))| *last).map(|(key, _)| key.clone())
-        {
-            attempts.remove(&oldest);
-        }
+impl Destination {
+    /// Returns true if the service responds within the limit.
+    pub fn probe(&self, limit: Duration) -> BoxFuture<'_, bool> {
+        Box::pin(async move {
+            let attempt = tokio::time::timeout(limit, probe::run(self, limit));
+            let is_reachable = gate::check().is_ok() && matches!(attempt.await, Ok(Some(())));
+            if is_reachable {
+                attempts().remove(self);
+            }
+            is_reachable
+        })
     }
 }
 
 impl std::fmt::Display for Destination {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(formatter, "port {} of {}", self.port, self.host)
+        let protocol = match self.protocol {
+            Protocol::Tcp => "",
+            Protocol::Http => " with HTTP",
+            Protocol::Https => " with HTTPS",
+            Protocol::Smtp | Protocol::SmtpTls | Protocol::SmtpStartTls => " with SMTP",
+            Protocol::Dns => " with DNS",
+        };
+        write!(formatter, "port {} of {}{protocol}", self.port, self.host)
     }
 }
 

@@ -5,11 +5,13 @@
 
 pub mod failures;
 pub mod gate;
+pub(crate) mod probe;
 #[cfg(test)]
 mod tests;
 
 use crate::http_client::{ClientTls, HttpClient, RequestError, RequestLimits, Stream};
 use crate::live::Live;
+use failures::{Attempt, Destination, Protocol};
 use http::Uri;
 use ipnet::IpNet;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -159,18 +161,24 @@ impl Outbound {
     /// substitute an address after the check. Fails while the [`gate`] is closed.
     pub async fn connect(&self, host: &str, port: u16) -> Result<TcpStream, RequestError> {
         gate::check()?;
-        self.connect_past_gate(host, port).await
+        let attempt = Attempt::begin(self.destination(host, port, Protocol::Tcp));
+        attempt.connect(Box::pin(self.connect_permitted(host, port))).await
     }
 
-    pub(crate) async fn connect_past_gate(&self, host: &str, port: u16) -> Result<TcpStream, RequestError> {
-        let attempt = Box::pin(self.connect_permitted(host, port));
-        match self.reach {
-            Reach::Public => attempt.await,
-            reach => failures::Destination::new(host, port, reach == Reach::Local).track(attempt).await,
-        }
+    /// Connects like [`Self::connect`]. Finish the attempt when the service responds, so that a replica whose
+    /// connections stall can leave the work to another.
+    pub async fn open(&self, host: &str, port: u16, protocol: Protocol) -> Result<(TcpStream, Attempt), RequestError> {
+        let stream = self.connect(host, port).await?;
+        Ok((stream, Attempt::begin(self.destination(host, port, protocol))))
     }
 
-    async fn connect_permitted(&self, host: &str, port: u16) -> Result<TcpStream, RequestError> {
+    /// Returns `None` for the service of a hosted tailnet, whose failures are not recorded.
+    pub(crate) fn destination(&self, host: &str, port: u16, protocol: Protocol) -> Option<Destination> {
+        let may_be_local = self.reach == Reach::Local;
+        (self.reach != Reach::Public).then(|| Destination { host: host.into(), port, may_be_local, protocol })
+    }
+
+    pub(crate) async fn connect_permitted(&self, host: &str, port: u16) -> Result<TcpStream, RequestError> {
         let resolved = tokio::net::lookup_host((host, port)).await.map_err(RequestError::Connect)?;
         let permitted = self.permitted(resolved).map_err(RequestError::Restricted)?;
         crate::connect::to_any(permitted).await.map_err(RequestError::Connect)

@@ -1,7 +1,7 @@
 //! A webhook receiver that checks signatures as Tailscale's documentation describes.
 
 use crate::support::eventually_some;
-use axum::http::{HeaderMap, StatusCode, header};
+use axum::http::{HeaderMap, Method, StatusCode, header};
 use serde_json::Value;
 use sha2::{Digest, Sha256};
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -56,8 +56,12 @@ impl Receiver {
         let url = format!("http://{}", listener.local_addr().expect("an address"));
         let log = Arc::<Mutex<Log>>::default();
         let shared = log.clone();
-        let app = axum::Router::new().fallback(move |headers: HeaderMap, body: String| {
-            let response = shared.lock().unwrap().receive(&headers, &body);
+        let app = axum::Router::new().fallback(move |method: Method, headers: HeaderMap, body: String| {
+            let response = match method == Method::OPTIONS {
+                // A replica is probing the path to this receiver.
+                true => Some((StatusCode::METHOD_NOT_ALLOWED, HeaderMap::new())),
+                false => shared.lock().unwrap().receive(&headers, &body),
+            };
             async move {
                 match response {
                     Some(response) => response,

@@ -13,6 +13,7 @@ use lettre::{Address, Message};
 pub use oauth::OauthClient;
 use quorumscale_limits::workers::Workers;
 use quorumscale_util::outbound::Outbound;
+use quorumscale_util::outbound::failures::{Attempt, Protocol};
 use quorumscale_util::sensitive::Sensitive;
 use quorumscale_util::time::Time;
 use std::time::Duration;
@@ -77,9 +78,13 @@ impl Mailer {
         let (name, message) = (self.own_name(&from), compose(from, letter).map_err(|error| failed(&error, true))?);
         let exchange = async {
             let permit = CONNECTIONS.enter().await.map_err(|error| failed(&error, false))?;
-            let mut session = self.connect(&name).await.map_err(|error| failed(&error, false))?;
-            self.log_in(&mut session).await.map_err(|error| failed(&error, false))?;
+            let (mut session, attempt) = self.connect(&name).await.map_err(|error| failed(&error, false))?;
+            if let Err(error) = self.log_in(&mut session).await {
+                attempt.finish();
+                return Err(failed(&error, false));
+            }
             let sent = session.send(message.envelope(), &message.formatted()).await;
+            attempt.finish();
             sent.map(|_| (permit, session)).map_err(|error| failed(&error, is_final(&error)))
         };
         let (_permit, mut session) = timeout(time_limit, exchange).await.map_err(|_| failed(&"timed out", false))??;
@@ -94,14 +99,20 @@ impl Mailer {
         ClientId::Domain(name.unwrap_or(from.email.domain()).into())
     }
 
-    async fn connect(&self, name: &ClientId) -> Result<Session, Failure> {
+    async fn connect(&self, name: &ClientId) -> Result<(Session, Attempt), Failure> {
         let outbound = Outbound::for_operators();
-        let connect = async |default| outbound.connect(&self.host, self.port.unwrap_or(default)).await.map(Box::new);
+        let (default_port, protocol) = match self.security {
+            Security::None => (25, Protocol::Smtp),
+            Security::Tls => (465, Protocol::SmtpTls),
+            Security::StartTls => (587, Protocol::SmtpStartTls),
+        };
+        let (stream, attempt) = outbound.open(&self.host, self.port.unwrap_or(default_port), protocol).await?;
+        let stream = Box::new(stream);
         let transport = match self.security {
-            Security::None => Transport::new(connect(25).await?),
-            Security::Tls => Transport::new(outbound.start_tls(&self.host, connect(465).await?).await?),
+            Security::None => Transport::new(stream),
+            Security::Tls => Transport::new(outbound.start_tls(&self.host, stream).await?),
             Security::StartTls => {
-                let plain = Transport::new(connect(587).await?);
+                let plain = Transport::new(stream);
                 let mut session = Session::connect_with_transport(plain.clone(), name).await?;
                 if !session.can_starttls() {
                     return Err("the server does not offer STARTTLS".into());
@@ -110,7 +121,7 @@ impl Mailer {
                 plain.upgrade(&self.host).await?
             }
         };
-        Ok(Session::connect_with_transport(transport, name).await?)
+        Ok((Session::connect_with_transport(transport, name).await?, attempt))
     }
 
     async fn log_in(&self, session: &mut Session) -> Result<(), Failure> {

@@ -17,6 +17,10 @@ const INTERVAL: Duration = Duration::from_secs(3);
 const AFTER_FAILURE: Duration = Duration::from_secs(30);
 /// The same while only this replica fails. It has to end, because the service may no longer be configured.
 const AFTER_FINDING: Duration = Duration::from_secs(60 * 60);
+/// Below the timeout of a call between replicas.
+const PEER_TIMEOUT: Duration = Duration::from_millis(1500);
+/// Much longer than the others', so that a service that is slow for everyone doesn't look like this replica's fault.
+const OWN_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Asks a replica whether it can connect to a service.
 #[derive(Serialize, Deserialize)]
@@ -33,7 +37,7 @@ pub async fn run(cluster: &Cluster) {
     cluster.serve_call(move |CanConnect(destination)| {
         // Unlike `block_on`, this doesn't panic if the runtime is shutting down.
         let (sender, receiver) = std::sync::mpsc::channel();
-        drop(runtime.spawn_boxed(async move { _ = sender.send(destination.probe().await) }));
+        drop(runtime.spawn_boxed(async move { _ = sender.send(destination.probe(PEER_TIMEOUT).await) }));
         receiver.recv().ok()
     });
     // The results of the last two rounds, so that one lost packet neither raises nor clears the problem.
@@ -60,10 +64,10 @@ async fn compare(cluster: &Cluster, service: Destination) -> Option<String> {
     let calls: Vec<_> = others.iter().map(|id| cluster.call(*id, &request)).collect();
     let position = join_all(calls).await.into_iter().position(|response| response == Ok(true))?;
     // This comes last, in case the service has only just returned.
-    (!request.0.probe().await).then(|| {
+    (!request.0.probe(OWN_TIMEOUT).await).then(|| {
         format!(
             "it cannot connect to {}, although replica {} can, so it leaves outgoing work to the others: check its \
-             routes, name servers and firewall",
+             routes, name servers, firewall, proxy and MTU",
             request.0, others[position]
         )
     })
