@@ -8,7 +8,7 @@ use crate::cli::machine::InitialSettings;
 use quorumscale_cluster::backup::EncryptionKey;
 use quorumscale_cluster::invite::PEER_PORT;
 use quorumscale_config::ServerUrl;
-use quorumscale_state::State;
+use quorumscale_state::{FileSettings, State, setting_names};
 use std::net::{IpAddr, TcpStream, UdpSocket};
 
 const APPROVAL: &str = "devices.approval";
@@ -16,6 +16,15 @@ const BACKUP_KEY: &str = "cluster.backup.key";
 const BACKUP_ENABLED: &str = "cluster.backup.enabled";
 /// The settings that require a backup key.
 const BACKUP_DESTINATIONS: [&str; 2] = ["cluster.backup.directory", "cluster.backup.s3.url"];
+
+/// The settings that the state takes from the replicas' files. Their defaults would widen access or empty the trash.
+const SAFEGUARDS: [&str; 5] = [
+    setting_names::USERS_APPROVAL,
+    setting_names::USERS_REQUIRE_SECOND_FACTOR,
+    setting_names::USERS_REAUTHENTICATE_AFTER,
+    setting_names::TRASH_RETENTION,
+    setting_names::TRASH_MAX_SIZE_MIB,
+];
 
 const NAME_CACHE: &str =
     " If that address is new, allow ten minutes: clients cache the name for that long, whatever its TTL.";
@@ -160,6 +169,12 @@ pub(super) fn adjust_settings(settings: &mut InitialSettings, opened: &OpenedBac
     if state.requires_approval() && !is_stored(APPROVAL) {
         settings.set(APPROVAL, true);
     }
+    let files: Vec<_> = state.replicas().filter_map(|replica| state.file_settings(replica.id)).collect();
+    for key in SAFEGUARDS.into_iter().filter(|key| !is_stored(key)) {
+        if let Some(value) = safeguard_in(&files, key) {
+            settings.set(key, value);
+        }
+    }
     let is_off = state.setting_text(BACKUP_ENABLED).is_some_and(|value| value == "false");
     // The old replicas read the key from `cluster.backup.key_path`, which this machine doesn't have.
     if !is_off && BACKUP_DESTINATIONS.into_iter().any(is_stored) && !is_stored(BACKUP_KEY) {
@@ -180,9 +195,29 @@ pub(super) fn adjust_settings(settings: &mut InitialSettings, opened: &OpenedBac
     notes
 }
 
+/// Returns the value that all old replicas had in their files. A switch applied if any of them turned it on.
+fn safeguard_in<'f>(files: &[&'f FileSettings], key: &str) -> Option<&'f str> {
+    let values: Vec<_> = files.iter().map(|&file| file.get(key).map(|value| value.summary.as_str())).collect();
+    let applied = |value: &&str| *value == "true" || values.iter().all(|other| *other == Some(*value));
+    values.iter().copied().flatten().find(applied)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn safeguards_in_the_old_files_are_kept() {
+        let file = |summary: &str| {
+            let value = quorumscale_state::FileSetting { summary: summary.into(), replaced_by: None, optional: false };
+            FileSettings::from([("key".to_owned(), value)])
+        };
+        let (on, week, default) = (file("true"), file("7d"), FileSettings::new());
+        assert_eq!(safeguard_in(&[&default, &on], "key"), Some("true"));
+        assert_eq!(safeguard_in(&[&week, &week], "key"), Some("7d"));
+        assert_eq!(safeguard_in(&[&week, &default], "key"), None);
+        assert_eq!(safeguard_in(&[&default], "key"), None);
+    }
 
     fn ip(last: u8) -> IpAddr {
         [10, 0, 0, last].into()
