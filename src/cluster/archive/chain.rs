@@ -24,6 +24,15 @@ pub struct Position {
     pub time: Time,
 }
 
+/// Where a replay stops. The default includes every step.
+#[derive(Clone, Copy, Default, PartialEq)]
+pub struct Limit {
+    /// The last time to include.
+    pub until: Option<Time>,
+    /// The first index to leave out.
+    pub fork: Option<u64>,
+}
+
 /// Chains are ordered by their start.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Chain {
@@ -91,13 +100,13 @@ impl Chain {
         Ok(storage.list(&prefix).await?.iter().filter_map(|name| numbered(name.strip_prefix(&prefix)?)).collect())
     }
 
-    /// Applies the first `count` segments to the base, leaving out the steps after `until`. Checks every state hash.
+    /// Applies the first `count` segments to the base, leaving out the steps past `limit`. Checks every state hash.
     pub async fn replay<R: Records>(
         &self,
         storage: &Storage,
         key: &EncryptionKey,
         count: u64,
-        until: Option<Time>,
+        limit: Limit,
         mut progress: impl FnMut(u64),
     ) -> Result<Replay<R>, ReplayError> {
         let (base, segments) = (storage.location().join(self.base_name()), self.segments(storage).await?);
@@ -114,7 +123,7 @@ impl Chain {
         let mut downloads = futures::stream::iter(1..=count).map(download).buffered(PARALLEL_DOWNLOADS);
         for number in 1..=count {
             let intact_until = replay.position.time;
-            if until.is_some_and(|until| intact_until >= until) {
+            if limit.until.is_some_and(|until| intact_until >= until) {
                 break;
             }
             let broken = |problem| ReplayError::Segment { base: base.clone(), number, problem, intact_until };
@@ -124,11 +133,11 @@ impl Chain {
                 _ => return Err(broken("missing")),
             };
             let key = key.clone();
-            let extend = move |path: &Path| replay.extend(&Segment::open(&content, path, &key)?, until, path);
+            let extend = move |path: &Path| replay.extend(&Segment::open(&content, path, &key)?, limit, path);
             replay = on_disk(&base, extend).await.map_err(|_| broken("damaged"))?;
             progress(number);
             if replay.position.index < segments[&number].index {
-                return if until.is_some() { Ok(replay) } else { Err(broken("damaged")) };
+                return if limit == Limit::default() { Err(broken("damaged")) } else { Ok(replay) };
             }
         }
         Ok(replay)

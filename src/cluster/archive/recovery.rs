@@ -1,11 +1,12 @@
 //! Finds the backup or the chain that comes closest to a point in time.
 
-use super::chain::{Chain, Position, ReplayError};
+use super::chain::{Chain, Limit, Position, ReplayError};
 use super::lineage::{self, Copies, FullCopy, History};
 use super::replay::{Contents, Replay};
 use super::resolution;
-use super::storage::Storage;
+use super::storage::{Storage, is_outage};
 use crate::backup::{Backup, BackupError, EncryptionKey, names};
+use crate::raft::divergence::OtherSide;
 use crate::succession;
 use quorumscale_state::Time;
 use std::collections::{BTreeMap, BTreeSet};
@@ -49,6 +50,8 @@ struct Candidate {
     chain: Chain,
     segments: u64,
     end: Position,
+    /// The index from which the chain follows a discarded side of a divergence.
+    fork: Option<u64>,
 }
 
 /// Returns the latest state in `storage` that has no changes after `until`. Calls `report` with lines of progress.
@@ -83,15 +86,17 @@ pub async fn recover(
     // Chains are ordered by log index, so a wrong clock doesn't affect which one is the latest.
     chains.retain(|chain| chain.cluster == *cluster && until.is_none_or(|until| chain.start.time <= until));
     resolution::drop_superseded(storage, cluster, &mut chains).await?;
-    let candidates = candidates(&storage.changes(), chains).await?;
+    let discarded = resolution::discarded(storage, cluster).await?;
+    let candidates = candidates(&storage.changes(), key, chains, &discarded).await?;
     let end = candidates.first().map(|best| best.end.time);
     for Scheduled { name, time, .. } in backups.iter().filter(|backup| Some(backup.time) > end) {
         let path = storage.location().join(name).display().to_string();
         report(&format!("Reading {path} ..."));
         let backup = Backup::read_from(&mut storage.read(name).await?.as_slice(), &path, key);
         let backup = backup.map_err(|error| unusable(error, *time, oldest))?;
+        let (index, clock) = (backup.contents().index, backup.state().clock());
         // The time in a name is rounded down.
-        if until.is_none_or(|until| backup.state().clock() <= until) {
+        if until.is_none_or(|until| clock <= until) && !discarded.iter().any(|side| side.contains(index, clock)) {
             return Ok(backup);
         }
     }
@@ -141,6 +146,32 @@ async fn choose(
 }
 
 impl Candidate {
+    /// Returns the part of a chain that is not on a discarded side, if there is one.
+    async fn of(
+        storage: &Storage,
+        key: &EncryptionKey,
+        chain: Chain,
+        discarded: &[OtherSide],
+    ) -> Result<Option<Self>, BackupError> {
+        let stored = chain.segments(storage).await?;
+        let (segments, end) = stored.last_key_value().map_or((0, chain.start), |(number, end)| (*number, *end));
+        for side in discarded.iter().filter(|side| end.index >= side.fork) {
+            // A chain never changes sides. Its last segment may have commands that the side's survivor never applied.
+            let first = stored.iter().find(|(_, end)| end.index >= side.fork);
+            let clock = match first {
+                Some((_, end)) => end.time,
+                // A base is named after the time when it was saved, which can be long after its last command.
+                None => base_clock(storage, key, &chain).await?.unwrap_or(end.time),
+            };
+            if side.contains(end.index, clock) {
+                let Some((&segments, &end)) = first.filter(|_| chain.start.index < side.fork) else { return Ok(None) };
+                let end = Position { index: side.fork - 1, ..end };
+                return Ok(Some(Self { chain, segments, end, fork: Some(side.fork) }));
+            }
+        }
+        Ok(Some(Self { chain, segments, end, fork: None }))
+    }
+
     async fn replay(
         &self,
         storage: &Storage,
@@ -156,7 +187,17 @@ impl Candidate {
                 report(&format!("Applied {number} of {segments} segments ..."));
             }
         };
-        chain.replay(&storage.changes(), key, *segments, until, progress).await
+        chain.replay(&storage.changes(), key, *segments, Limit { until, fork: self.fork }, progress).await
+    }
+}
+
+/// Returns the time of the last command in a chain's base. Returns `None` if it is unusable, which a replay reports.
+async fn base_clock(storage: &Storage, key: &EncryptionKey, chain: &Chain) -> Result<Option<Time>, BackupError> {
+    let content = storage.read(&chain.base_name()).await;
+    match content.and_then(|content| Backup::read_from(&mut content.as_slice(), "its backup", key)) {
+        Ok(backup) => Ok(Some(backup.state().clock())),
+        Err(error) if is_outage(&error) => Err(error),
+        Err(_) => Ok(None),
     }
 }
 
@@ -197,12 +238,18 @@ async fn scheduled(storage: &Storage) -> Result<Vec<Scheduled>, BackupError> {
     Ok(backups)
 }
 
-/// Returns each replica's newest chain, starting with the one that reaches furthest.
-async fn candidates(storage: &Storage, chains: Vec<Chain>) -> Result<Vec<Candidate>, BackupError> {
-    let (mut replicas, mut found) = (BTreeSet::new(), Vec::new());
-    for chain in chains.into_iter().filter(|chain| replicas.insert(chain.replica)) {
-        let (segments, end) = chain.segments(storage).await?.pop_last().unwrap_or((0, chain.start));
-        found.push(Candidate { chain, segments, end });
+/// Returns each replica's newest usable chain, starting with the one that reaches furthest.
+async fn candidates(
+    storage: &Storage,
+    key: &EncryptionKey,
+    chains: Vec<Chain>,
+    discarded: &[OtherSide],
+) -> Result<Vec<Candidate>, BackupError> {
+    let mut found = Vec::<Candidate>::new();
+    for chain in chains {
+        if found.iter().all(|it| it.chain.replica != chain.replica) {
+            found.extend(Candidate::of(storage, key, chain, discarded).await?);
+        }
     }
     found.sort_by_key(|candidate| std::cmp::Reverse(candidate.end));
     Ok(found)

@@ -1,10 +1,10 @@
 //! Applies a chain's segments to its base, to restore or to verify it.
 
-use super::chain::Position;
+use super::chain::{Limit, Position};
 use super::segment::{self, Segment};
 use crate::backup::file::{self, Decoded};
 use crate::backup::{Backup, BackupError, EncryptionKey, archive};
-use quorumscale_state::{KindHash, StateHash, Time};
+use quorumscale_state::{KindHash, StateHash};
 use std::collections::{BTreeMap, HashMap};
 use std::path::{Path, PathBuf};
 
@@ -61,13 +61,13 @@ impl<R: Records> Replay<R> {
         Ok(Self { base, records, hash, position })
     }
 
-    /// Applies a segment's steps up to `until`. `path` is only used in errors.
-    pub fn extend(mut self, segment: &Segment, until: Option<Time>, path: &Path) -> Result<Self, BackupError> {
+    /// Applies a segment's steps up to `limit`. `path` is only used in errors.
+    pub fn extend(mut self, segment: &Segment, limit: Limit, path: &Path) -> Result<Self, BackupError> {
         let damaged =
             |reason: &dyn ToString| BackupError::Damaged { path: path.to_owned(), reason: reason.to_string() };
         for step in segment.steps().map_err(|error| damaged(&error))? {
             let step = step.map_err(|error| damaged(&error))?;
-            if until.is_some_and(|until| step.time > until) {
+            if limit.until.is_some_and(|until| step.time > until) || limit.fork.is_some_and(|fork| step.index >= fork) {
                 break;
             }
             for (key, value) in step.rows {

@@ -1,6 +1,6 @@
 //! Writes and verifies chains. Every replica writes to its directory, and the leader also writes to the bucket.
 
-use super::chain::{Chain, Position, ReplayError};
+use super::chain::{Chain, Limit, Position, ReplayError};
 use super::progress::Destination;
 use super::replay::Hashes;
 use super::resolution;
@@ -203,6 +203,9 @@ impl Writer<'_> {
             })
             .await?;
             self.make_room(&chain).await;
+            if let Some((cluster_id, side)) = self.archiver.source.divergence.discarded() {
+                resolution::record_discarded(&self.storage, &cluster_id, side).await?;
+            }
             if let Some(time) = resolved_at {
                 resolution::record(&self.storage, &chain.cluster, time).await?;
             }
@@ -296,7 +299,7 @@ impl Writer<'_> {
         let interval = (self.schedule.interval / 24).clamp(VERIFY_INTERVAL.0, VERIFY_INTERVAL.1);
         let damage = loop {
             let (count, expected) = tip.borrow().clone();
-            let replayed = chain.replay::<Hashes>(&storage, key, count, None, |_| {}).await;
+            let replayed = chain.replay::<Hashes>(&storage, key, count, Limit::default(), |_| {}).await;
             let (failure, pause) = match replayed.map(|replay| segment::digest(&replay.hash)) {
                 Ok(hash) if hash == expected => {
                     self.update(|it| {

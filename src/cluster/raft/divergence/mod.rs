@@ -8,6 +8,9 @@
 //! elections and truncated entries therefore cannot stop writes.
 
 mod explanation;
+mod other_side;
+
+pub use other_side::OtherSide;
 
 use crate::peer_monitor::ProbeResults;
 use crate::raft::history::{History, Run, committed_runs};
@@ -46,6 +49,12 @@ struct Report {
     conflicts: BTreeMap<u64, u64>,
     /// The cluster time in milliseconds at which a member on another side was last removed.
     resolved_ms: Option<i64>,
+    /// The time of the last command that this replica has applied.
+    clock_ms: Option<i64>,
+    /// Set while there are conflicts, once a member on another side has responded.
+    other_side: Option<OtherSide>,
+    /// The side that was last discarded, and the ID of its cluster. After a recovery, that is the previous cluster.
+    discarded: Option<(String, OtherSide)>,
 }
 
 #[derive(Default)]
@@ -65,6 +74,11 @@ impl Report {
         serde_json::from_slice(&response.history).ok()
     }
 
+    /// Returns the report for the cluster that was recovered from this replica, which discards the other side.
+    fn after_recovery(self) -> Self {
+        Self { discarded: self.cluster_id.zip(self.other_side), ..Self::default() }
+    }
+
     fn encode(&self) -> Vec<u8> {
         serde_json::to_vec(self).expect("a report is serializable as JSON")
     }
@@ -76,10 +90,15 @@ pub fn has_diverged_from(response: &wire::StatusResponse, id: ReplicaId) -> bool
 }
 
 impl Divergence {
-    /// Loads the findings of the previous run. A restored or recovered cluster starts without any.
+    /// Loads the findings of the previous run. A restored or recovered cluster starts without conflicts.
     pub fn load(node: &Arc<RaftNode>, store: &RecordChecker, notes: &Arc<Notes>) -> io::Result<Self> {
         let stored = store.history()?.and_then(|bytes| serde_json::from_slice::<Report>(&bytes).ok());
-        let report = stored.filter(|report| report.cluster_id == node.feed().cluster_id()).unwrap_or_default();
+        let previous = node.feed().view().server_keys().and_then(|keys| keys.previous_cluster_ids.last().cloned());
+        let report = match stored {
+            Some(report) if report.cluster_id == node.feed().cluster_id() => report,
+            Some(report) if report.cluster_id == previous => report.after_recovery(),
+            _ => Report::default(),
+        };
         let findings = Mutex::new(Findings { report, ..Findings::default() });
         Ok(Self { node: node.clone(), store: store.clone(), notes: notes.clone(), findings })
     }
@@ -99,6 +118,11 @@ impl Divergence {
     /// Returns when an operator last chose this replica's side.
     pub fn resolved_at(&self) -> Option<Time> {
         self.findings().report.resolved_ms.map(Time)
+    }
+
+    /// Returns the side that an operator last discarded, and the ID of its cluster.
+    pub fn discarded(&self) -> Option<(String, OtherSide)> {
+        self.findings().report.discarded.clone()
     }
 
     /// Returns true if a member's log has diverged from this replica's.
@@ -174,12 +198,19 @@ impl Divergence {
 
         let clock = self.node.feed().view().clock();
         let mut findings = self.findings();
-        let Report { history, conflicts, resolved_ms, .. } = &mut findings.report;
+        let Report { history, conflicts, resolved_ms, clock_ms, other_side, discarded, .. } = &mut findings.report;
+        *clock_ms = Some(clock.0);
         let (before, mut has_changed) = (conflicts.clone(), false);
         for (id, theirs) in &reports {
             match history.conflict(theirs.history.runs()) {
                 Some(index) => {
                     conflicts.insert(*id, index);
+                    if let Some(other_ms) = theirs.clock_ms {
+                        let seen = OtherSide { fork: index, own_ms: clock.0, other_ms };
+                        let merged = Some(other_side.map_or(seen, |known| known.merge(seen)));
+                        has_changed |= *other_side != merged;
+                        *other_side = merged;
+                    }
                 }
                 None => {
                     conflicts.remove(id);
@@ -192,6 +223,10 @@ impl Divergence {
         conflicts.retain(|id, _| members.is_empty() || members.contains_key(&ReplicaId(*id)));
         if conflicts.len() < count {
             *resolved_ms = Some(clock.0);
+            *discarded = cluster_id.zip(*other_side);
+        }
+        if conflicts.is_empty() {
+            *other_side = None;
         }
         let conflicts = conflicts.clone();
         if has_changed || conflicts != before {
