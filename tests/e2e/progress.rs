@@ -34,7 +34,8 @@ async fn subscribe(cluster: &Cluster) -> Receiver {
 #[ignore = "needs root for network namespaces"]
 async fn follower_behind_an_mtu_black_hole_hands_its_clients_over() {
     let mut cluster = cluster_in_namespaces().await;
-    let watchers = Watchers::start(&cluster, &[1, 2, 3], 6, &cluster.key_of_new_user("alice")).await;
+    let key = cluster.cli(1, &format!("preauthkeys create --user {} --reusable", cluster.create_user(1, "alice")));
+    let watchers = Watchers::start(&cluster, &[1, 2, 3], 6, &key).await;
     let leader = cluster.leader(1).await;
     let victim = leader % 3 + 1;
     let moving = watchers.at(victim);
