@@ -324,6 +324,7 @@ export interface components {
       client_access: components["schemas"]["ClientAccess"] | null;
       cluster_id: string;
       failures_tolerated: number;
+      generation?: number;
       has_earlier_format: boolean;
       has_policy: boolean;
       has_quorum: boolean;
@@ -339,10 +340,12 @@ export interface components {
       pending: number;
       pods?: components["schemas"]["PodStatus"][];
       preferred_leader: number | null;
+      rehearsal: boolean;
       restricts_access: boolean;
       server_url: string;
       stranded: number;
       tailnet?: components["schemas"]["CurrentTailnet"];
+      unconfirmed: boolean;
       unstable: string | null;
       urls: components["schemas"]["ReplicaUrl"][];
       warnings: string[];
@@ -1699,6 +1702,7 @@ export interface components {
       "GET /cluster": components["schemas"]["ClusterAnswer"];
       "GET /cluster/activity": components["schemas"]["Activity"];
       "POST /cluster/backups": components["schemas"]["RequestedBackup"];
+      "POST /cluster/confirm": components["schemas"]["Empty"];
       "GET /cluster/debug-bundle": components["schemas"]["DebugBundle"];
       "GET /cluster/events": components["schemas"]["ClusterEventList"];
       "GET /cluster/invitation": components["schemas"]["InvitationList"];
