@@ -149,8 +149,9 @@ impl Client {
         let nodes = self.read(&self.driver.with_api_key(&account.api_key), &format!("node?user={name}")).await?;
         let node = text(&nodes["nodes"][0]["id"]).map_err(|_| "the registered node was lost".to_owned())?;
 
-        self.write("DELETE", &format!("node/{node}"), Value::Null).await?;
+        // The key goes first, because an unanswered attempt to register may still arrive and create another node.
         self.write("POST", "preauthkey/expire", json!({ "id": created["id"] })).await?;
+        self.write("DELETE", &format!("node/{node}"), Value::Null).await?;
         self.write("POST", "apikey/expire", json!({ "prefix": account.api_key })).await?;
         self.verify(&account).await.map(|()| account)
     }
