@@ -41,6 +41,7 @@
 //! | | `certificates` | The server's TLS certificate and ACME |
 //! | | `webhooks`, `log_stream` | Deliver events and the audit log to other services |
 //! | | `recorder` | Stores SSH session recordings; runs on a node, as a separate process |
+//! | | `release` | Verifies signed releases, and installs them from a privileged systemd unit |
 //! | | `import` | Imports Headscale's data |
 //! | `edge` | `web` | Client addresses, host checks, request IDs and HTML for every listener |
 //! | | `control` | The client protocol: Noise, registration and map requests |
