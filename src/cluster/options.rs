@@ -50,6 +50,8 @@ pub struct Options {
     pub disk_reserve: u64,
     /// The threshold for a slow sync. Zero disables the check.
     pub slow_sync: Duration,
+    /// Whether this replica serves no clients, and leads only while no other replica can.
+    pub is_witness: bool,
     /// The maximum number of concurrent TLS handshakes on the peer port, which bounds the resources available to
     /// unauthenticated clients. At the limit, the address with the most handshakes loses its oldest one, so no single
     /// address can lock out the peers.

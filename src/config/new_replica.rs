@@ -9,7 +9,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 
 /// Replica-specific keys, which are not copied to a joining replica.
-const OWN: [&str; 22] = [
+const OWN: [&str; 23] = [
     "cli",
     "cluster.advertise_addr",
     "cluster.client_addresses",
@@ -19,6 +19,7 @@ const OWN: [&str; 22] = [
     "cluster.peers",
     "cluster.previous_secret_path",
     "cluster.secret_path",
+    "cluster.witness",
     "data_dir",
     "derp.server.advertise_port",
     "derp.server.advertise_stun_port",

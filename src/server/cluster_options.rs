@@ -1,7 +1,7 @@
 //! Derives the cluster's options from the configuration.
 
 use quorumscale_cluster::Cluster;
-use quorumscale_config::{Config, LiveConfig};
+use quorumscale_config::{Config, LiveConfig, key};
 use quorumscale_settings::core_settings;
 use quorumscale_state::ReplicaId;
 
@@ -26,6 +26,7 @@ pub(super) fn of(config: &Config) -> quorumscale_cluster::Options {
         scrub_interval: section.scrub_interval,
         disk_reserve: section.disk_reserve,
         slow_sync: section.slow_sync,
+        is_witness: config.get(key::CLUSTER_WITNESS),
         peer_handshakes: config.limits.peer_handshakes,
         // The default waits for the cluster's settings, which may turn backups off or have another key.
         backup: section.backup.clone().filter(|schedule| !schedule.uses_cluster_secret()),

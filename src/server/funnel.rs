@@ -27,6 +27,9 @@ pub fn start(
     proxies: &Arc<TrustedProxies>,
     stop: &CancellationToken,
 ) -> SharedPorts {
+    if cluster.is_witness(cluster.id()) {
+        return SharedPorts { main: PortSharing::default(), relay: PortSharing::default() };
+    }
     let ingress = Ingress::new(Environment {
         cluster: cluster.clone(),
         policies: policies.clone(),

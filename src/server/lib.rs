@@ -237,7 +237,7 @@ async fn serve(mut config: Config, attempt: &mut Option<Attempt>) -> Result<(), 
     spawn_cancellable(&stop, loopback.run(cluster.clone(), live.clone()));
     let relay = relay.map(|relay| (relay, shared_ports.relay));
     let close_to_clients = sockets.serve(routers, (ports, tls), relay, proxies.clone(), limiter, &stop);
-    spawn_cancellable(&close_to_clients, sockets::close_after_removal(cluster.clone(), close_to_clients.clone()));
+    spawn_cancellable(&close_to_clients, sockets::close_unless_serving(cluster.clone(), close_to_clients.clone()));
     if config.tls.is_some() {
         spawn_cancellable(&close_to_clients, former_url.listen(config.clone(), limiter()));
     }

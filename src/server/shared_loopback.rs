@@ -29,7 +29,9 @@ impl SharedLoopback {
         let mut open: Option<(SocketAddr, DropGuard)> = None;
         loop {
             let ip = config.borrow().cluster.client_access.virtual_ip;
-            let ip = ip.filter(|ip| ip.is_loopback() && cluster.unready_reason().is_none());
+            let ip = ip.filter(|ip| {
+                ip.is_loopback() && cluster.unready_reason().is_none() && !cluster.is_witness(cluster.id())
+            });
             let wanted = ip.map(|ip| SocketAddr::new(ip, config.borrow().listen_addr.port()));
             open.take_if(|(address, _)| Some(*address) != wanted);
             let problem = wanted.filter(|_| open.is_none()).and_then(|address| {

@@ -148,8 +148,12 @@ impl Sockets {
 }
 
 /// Cancels `close` when this replica has been removed. Its DNS record may remain, and clients try another address only
-/// if their connection is refused.
-pub async fn close_after_removal(cluster: Cluster, close: CancellationToken) {
+/// if their connection is refused. A witness cancels it at once.
+pub async fn close_unless_serving(cluster: Cluster, close: CancellationToken) {
+    if cluster.is_witness(cluster.id()) {
+        tracing::info!("closing the client port, because this replica is a witness");
+        return close.cancel();
+    }
     while !cluster.is_removed() {
         cluster.metronome().tick(Duration::from_secs(1)).await;
     }

@@ -92,5 +92,6 @@ mod tailnet_lock;
 mod tailnets;
 mod tailscale_up;
 mod trash;
+mod two_sites;
 mod webhooks;
 mod wireguard;

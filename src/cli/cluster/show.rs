@@ -30,6 +30,9 @@ pub(super) fn status(answer: &ClusterAnswer, style: TableStyle, program: &str) -
     if let Some(id) = status.preferred_leader {
         text += &format!("\nPreferred leader: replica {id}\n");
     }
+    for id in &status.witnesses {
+        text += &format!("\nWitness: replica {id} votes, but serves no clients\n");
+    }
     if let Some(generation) = answer.generation.filter(|number| *number > 0) {
         text += &format!("\nGeneration: {generation} (restored or recovered)\n");
     }

@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// The pause after each transfer attempt, which keeps two slow replicas from passing leadership back and forth.
 const PAUSE: Duration = Duration::from_secs(30);
-const PAUSE_WHEN_LOW: Duration = Duration::from_secs(3);
+const SHORT_PAUSE: Duration = Duration::from_secs(3);
 
 const DISK_HUNG: &str =
     "its disk has stopped responding, so it cannot store writes: check the disk, or replace the replica";
@@ -54,7 +54,7 @@ impl MachineWatch {
                 (self.health.is_disk_low(), self.health.reason_not_to_lead().or_else(|| self.isolation()));
             if let Some(cause) = cause.filter(|_| *self.node.leadership().borrow() && Instant::now() >= not_before) {
                 self.transfer_from_unhealthy(cause).await;
-                not_before = Instant::now() + if low { PAUSE_WHEN_LOW } else { PAUSE };
+                not_before = Instant::now() + if low || self.node.options().is_witness { SHORT_PAUSE } else { PAUSE };
             }
             self.node.metronome().tick(CHECK_INTERVAL).await;
         }
@@ -62,6 +62,9 @@ impl MachineWatch {
 
     /// Returns why this replica may be unable to do the leader's outgoing work, if it is.
     fn isolation(&self) -> Option<&'static str> {
+        if self.node.options().is_witness {
+            return Some("this replica is a witness");
+        }
         if self.is_withdrawn(self.node.id()) {
             return Some("this replica's client port was withdrawn");
         }
@@ -83,9 +86,12 @@ impl MachineWatch {
             let votes = voters.get(id).is_some_and(|(_, votes)| *votes) && !self.node.is_leaving(*id);
             let is_connected = !self.is_withdrawn(*id) && !response.has_problem(Concern::Outbound);
             let is_eligible = *id != self.node.id() && votes && can_lead(response) && (is_connected || is_urgent);
-            is_eligible.then_some((is_connected, response.applied, *id))
+            let serves = !self.node.is_witness(*id);
+            // Two witnesses would pass leadership back and forth.
+            let is_better = serves || is_urgent || !self.node.options().is_witness;
+            (is_eligible && is_better).then_some((is_connected, serves, response.applied, *id))
         });
-        let Some((_, _, to)) = eligible.max() else { return };
+        let Some((.., to)) = eligible.max() else { return };
         tracing::warn!("{cause}; transferring leadership to replica {to}");
         if let Err(reason) = self.handover.transfer(Some(to)).await {
             tracing::warn!("cannot transfer leadership: {reason}");

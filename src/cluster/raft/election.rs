@@ -97,7 +97,9 @@ impl Elections {
         while let Ok(state) = self.voter_state().await {
             let timing = self.node.timing();
             let wait = if state.vote.is_committed() { timing.follower_lease } else { timing.election_duration() };
-            let left = (wait + delay).saturating_sub(state.silence);
+            // A witness lets the others go first, but still campaigns, because it may have the newest log.
+            let deferral = if self.node.options().is_witness { timing.election_delay.end } else { Duration::ZERO };
+            let left = (wait + delay + deferral).saturating_sub(state.silence);
             // A replica that is stopping would be a leader for only a moment. openraft elects a single voter.
             let is_excluded = self.quorum.is_removed() || !self.rollback.may_vote_for(self.node.id(), state.last_log);
             if state.leads || state.is_only_voter || self.leaving.is_cancelled() || is_excluded {

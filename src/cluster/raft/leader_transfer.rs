@@ -141,12 +141,12 @@ impl Handover {
         }
     }
 
-    /// Returns the other voters that responded recently, most up-to-date first.
+    /// Returns the other voters that responded recently, most up-to-date first and witnesses last.
     fn successors(&self, metrics: &Metrics) -> Vec<ReplicaId> {
         let voters = metrics.membership_config.membership().voter_ids().map(ReplicaId);
         let mut others: Vec<_> =
             voters.filter(|id| *id != self.node.id() && self.node.is_alive(metrics, *id)).collect();
-        others.sort_by_key(|id| Reverse(matched(metrics, *id)));
+        others.sort_by_key(|id| (self.node.is_witness(*id), Reverse(matched(metrics, *id))));
         others
     }
 

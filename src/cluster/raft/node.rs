@@ -265,4 +265,9 @@ impl RaftNode {
     pub fn is_leaving(&self, id: ReplicaId) -> bool {
         self.feed.view().replica(id).is_some_and(|replica| replica.standing == Standing::Leaving)
     }
+
+    /// Returns true if a replica serves no clients, and leads only while no other replica can.
+    pub fn is_witness(&self, id: ReplicaId) -> bool {
+        if id == self.id() { self.options().is_witness } else { self.feed.view().is_witness(id) }
+    }
 }

@@ -47,6 +47,8 @@ struct Poll<'a> {
     /// The voters that responded, including the leader.
     reachable: Vec<&'a StatusResponse>,
     voters: usize,
+    /// The voters that count toward a quorum, but must not lead.
+    witnesses: Vec<u64>,
 }
 
 impl Placement {
@@ -59,7 +61,9 @@ impl Placement {
             *self = Placement { last_move: self.last_move, ..Placement::default() };
             return;
         };
-        let poll = Poll { leader, reachable: voters.iter().filter_map(status).collect(), voters: voters.len() };
+        let witnesses = voters.iter().filter(|id| node.is_witness(**id)).map(|id| id.0).collect();
+        let poll =
+            Poll { leader, reachable: voters.iter().filter_map(status).collect(), voters: voters.len(), witnesses };
         let Some(to) = self.decide(&poll) else { return };
         let reason = if to == leader.preferred_leader { "is the preferred leader" } else { "is closer to a quorum" };
         tracing::info!("transferring leadership to replica {to}, which {reason}");
@@ -79,6 +83,7 @@ impl Placement {
         // A replica with a different preference would hand leadership back.
         let candidates = poll.reachable.iter().copied().filter(|status| {
             status.preferred_leader == preferred
+                && !poll.witnesses.contains(&status.id)
                 && self.healthy.get(&status.id).is_some_and(|(_, polls)| *polls >= HEALTHY_POLLS)
         });
         let candidates: Vec<&StatusResponse> = candidates.collect();
@@ -146,7 +151,7 @@ mod tests {
     }
 
     fn moves(placement: &mut Placement, voters: &[StatusResponse; 3], polls: u32) -> Vec<u64> {
-        let poll = Poll { leader: &voters[2], reachable: voters.iter().collect(), voters: 3 };
+        let poll = Poll { leader: &voters[2], reachable: voters.iter().collect(), voters: 3, witnesses: Vec::new() };
         (0..polls).filter_map(|_| placement.decide(&poll)).collect()
     }
 
@@ -178,6 +183,14 @@ mod tests {
         assert_eq!(target(&voters(2, 160, 2)), Some(2));
         assert_eq!(target(&voters(2, 160, 3)), None);
         assert_eq!(target(&voters(2, 160, 9)), Some(1));
+    }
+
+    #[test]
+    fn witness_is_never_chosen() {
+        let voters = voters(2, 160, 1);
+        let poll = Poll { leader: &voters[2], reachable: voters.iter().collect(), voters: 3, witnesses: vec![1] };
+        let mut placement = Placement::default();
+        assert_eq!((0..100).find_map(|_| placement.decide(&poll)), Some(2), "the witness still completes a quorum");
     }
 
     #[test]

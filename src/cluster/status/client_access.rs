@@ -68,6 +68,11 @@ impl Cluster {
         notes.get(Concern::WritesStalled).or_else(hung).map_or(Ok(()), |text| Err(Unavailable::Refused(text)))
     }
 
+    /// Returns true if a replica only stores the data and votes (`cluster.witness`).
+    pub fn is_witness(&self, id: ReplicaId) -> bool {
+        self.replica.node.is_witness(id)
+    }
+
     /// Returns every member with its peer address.
     pub fn peer_addresses(&self) -> Vec<(ReplicaId, String)> {
         self.replica.node.members().into_iter().map(|(id, (address, _))| (id, address)).collect()

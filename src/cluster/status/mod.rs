@@ -45,6 +45,9 @@ pub struct ClusterStatus {
     /// The replica that should lead whenever it is healthy (`cluster.preferred_leader`).
     #[serde(default)]
     pub preferred_leader: Option<u64>,
+    /// The members that store the data and vote, but serve no clients (`cluster.witness`).
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub witnesses: Vec<u64>,
     /// Set while elections are frequent: how many there were, and the remedy.
     #[serde(default)]
     pub unstable: Option<String>,

@@ -138,6 +138,7 @@ impl StatusReporter {
             members: list,
             client_access: self.client_access.lock().unwrap_or_else(PoisonError::into_inner).clone(),
             preferred_leader: self.local.preferred_leader(),
+            witnesses: members.keys().filter(|id| self.node.is_witness(**id)).map(|id| id.0).collect(),
             unstable: crate::raft::election_history::instability(responses),
             pods: self.pods(members.keys().copied()),
         }
@@ -208,7 +209,12 @@ impl StatusReporter {
         let view = self.node.feed().view();
         let failures = responses.iter().filter_map(|(id, response)| Some((*id, response.as_ref().err()?)));
         let unreachable = failures.map(|(id, error)| self.lost_volume(id).unwrap_or_else(|| error.text.clone()));
-        let preferred = self.local.preferred_leader().and_then(|id| preferred_leader_warning(id, members));
+        let preferred = self.local.preferred_leader().and_then(|id| match self.node.is_witness(ReplicaId(id)) {
+            true => Some(format!(
+                "cluster.preferred_leader has no effect because replica {id} is a witness: choose another voter"
+            )),
+            false => preferred_leader_warning(id, members),
+        });
         let backup = crate::backup::status(responses, self.clocks.now()).and_then(|backup| backup.warning());
         let problems = members.iter().flat_map(|member| {
             member.problems.iter().map(|it| (it.kind.into(), format!("replica {}: {}", member.id, it.text)))

@@ -133,6 +133,7 @@ impl Cluster {
             backup: None,
             client_access: None,
             preferred_leader: None,
+            witnesses: Vec::new(),
             unstable: None,
             pods: Vec::new(),
         })

@@ -110,6 +110,7 @@ impl Options {
             scrub_interval: Duration::ZERO,
             disk_reserve: 0,
             slow_sync: Duration::ZERO,
+            is_witness: false,
             peer_handshakes: 256,
             backup: None,
         }

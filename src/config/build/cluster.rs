@@ -213,9 +213,12 @@ fn advertise_addr(reader: &mut Reader, listen_addr: Option<SocketAddr>, own: Opt
     }
 }
 
-/// Returns the configured addresses, or else `default`.
+/// Returns the configured addresses, or else `default`. A witness has none.
 fn client_addresses(reader: &mut Reader, default: Option<IpAddr>, has_peers: bool) -> Vec<IpAddr> {
     const KEY: &str = "cluster.client_addresses";
+    if reader.get(key::CLUSTER_WITNESS) {
+        return Vec::new();
+    }
     let mut addresses = Vec::new();
     for text in reader.list(KEY) {
         match text.parse() {

@@ -41,8 +41,9 @@ pub(super) fn derp(reader: &mut Reader, defaults: &RelayDefaults<'_>) -> Derp {
     }
     // Clients need a relay to reach "Running", so enable the built-in one unless others are configured.
     let other_relays = !urls.is_empty() || !paths.is_empty() || map.is_some();
-    let enabled = reader.boolean("derp.server.enabled").unwrap_or(!other_relays);
-    if !enabled && !other_relays {
+    let is_witness = reader.get(key::CLUSTER_WITNESS);
+    let enabled = reader.boolean("derp.server.enabled").unwrap_or(!other_relays) && !is_witness;
+    if !enabled && !other_relays && !is_witness {
         reader.warn(
             "derp.server.enabled is false, and derp.urls and derp.paths are empty: clients cannot connect without a \
              relay"

@@ -223,6 +223,9 @@ declare! {
     CLUSTER_CLIENT_ADDRESSES: List = "cluster.client_addresses", Derived("the IP address in server_url or listen_addr"),
         "The IP addresses at which clients reach this replica.",
         example("192.0.2.1");
+    CLUSTER_WITNESS: Boolean = "cluster.witness", Value("false"),
+        "Makes this replica a witness, which stores the data and votes, but serves no clients and doesn't keep the \
+         leadership. It has no client port, relay, virtual IP or Funnel ingress.";
     CLUSTER_VIRTUAL_IP_INTERFACE: Text = "cluster.virtual_ip_interface",
         Derived("the interface on the virtual IP's subnet"),
         "The network interface for the virtual IP.",

@@ -179,7 +179,7 @@ fn only_local_keys_are_outside_the_catalog() {
          cluster.stateful_set. cluster.secret_path cluster.previous_secret_path cluster.heartbeat_interval \
          cluster.election_timeout_ oidc.only_start_if_oidc_is_available",
         // The host's network.
-        "cluster.client_addresses cluster.virtual_ip_interface funnel.",
+        "cluster.client_addresses cluster.witness cluster.virtual_ip_interface funnel.",
         // The host's capacity.
         "limits. cluster.snapshot_every cluster.keep_log cluster.scrub_interval cluster.disk_reserve cluster.slow_sync",
         // Timeouts for the connections and logins that the replica handles.

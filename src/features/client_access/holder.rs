@@ -251,7 +251,8 @@ impl Holder {
     }
 
     fn configured(&self) -> Option<IpAddr> {
-        let may_hold = !self.cluster.is_removed() && self.cluster.is_production();
+        let may_hold =
+            !self.cluster.is_removed() && self.cluster.is_production() && !self.cluster.is_witness(self.run.replica);
         super::leased_address(&self.config.borrow()).filter(|_| may_hold)
     }
 

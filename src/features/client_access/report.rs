@@ -22,7 +22,8 @@ pub(super) async fn keep_record(
     let (replica, mut applied) = (cluster.id(), cluster.applied());
     loop {
         let server_url = config.borrow().server_url.as_str().to_owned();
-        let access = ReplicaAccess { server_url, virtual_ip: readiness.borrow_and_update().clone() };
+        let virtual_ip = readiness.borrow_and_update().clone();
+        let access = ReplicaAccess { server_url, virtual_ip, is_witness: cluster.is_witness(replica) };
         let view = cluster.view();
         let is_due = view.replica(replica).is_some() && view.replica_access(replica) != Some(&access);
         // A later change of the URL is only noticed if this one was recorded, so the first report must not wait.
@@ -58,7 +59,8 @@ pub(super) async fn keep_status(
 
 fn summarize(cluster: &Cluster, config: &Config, liveness: &Liveness, resolution: Option<Resolution>) -> ClientAccess {
     let view = cluster.view();
-    let members: Vec<Member> = cluster.peer_addresses().iter().map(|(id, peer)| member(&view, *id, peer)).collect();
+    let serving = cluster.peer_addresses().into_iter().filter(|(id, _)| !cluster.is_witness(*id));
+    let members: Vec<Member> = serving.map(|(id, peer)| member(&view, id, &peer)).collect();
     // The address may be in the configuration files of only some replicas.
     let reported = |member: &Member| {
         let replica = view.replica(member.id).filter(|replica| replica.standing == Standing::Serving)?;

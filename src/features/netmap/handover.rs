@@ -66,7 +66,8 @@ pub async fn hand_over(hubs: &[Hub], time_limit: Duration) {
         while in_transit.len() >= IN_TRANSIT && timeout_at(latest, in_transit.next()).await.is_ok() {}
         let cluster = &hub.inner.cluster;
         let is_serving = |id, standing| id != cluster.id() && standing == Standing::Serving && !cluster.has_exited(id);
-        let has_destination = cluster.view().replicas().any(|it| is_serving(it.id, it.standing));
+        let has_destination =
+            cluster.view().replicas().any(|it| is_serving(it.id, it.standing) && !cluster.is_witness(it.id));
         if !*hub.inner.quorum.borrow() || !has_destination || progress.is_stalled() {
             return;
         }

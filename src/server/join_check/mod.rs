@@ -121,7 +121,8 @@ impl JoinCheck {
         let owners =
             view.replicas().flat_map(|replica| replica.client_addresses.iter().map(|ip| (*ip, replica.id))).collect();
         // During a move to HTTPS, the certificate is for the next URL.
-        let own = if self.file.tls.is_some() && !self.url.is_https() { Ok(Trust::Trusted) } else { own };
+        let is_moving = self.file.tls.is_some() && !self.url.is_https();
+        let own = if is_moving || self.cluster.is_witness(self.cluster.id()) { Ok(Trust::Trusted) } else { own };
         let addresses = resolved.into_iter().zip(results).collect();
         let mut round = Round {
             url: self.url.clone(),

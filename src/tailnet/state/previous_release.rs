@@ -66,6 +66,9 @@ pub fn understands(command: &Command) -> bool {
         Command::Absence(crate::absence::AbsenceEdit::KeepEphemeral) => return false,
         Command::EditWebhooks { edit: WebhookEdit::SetUrl { .. } } => return false,
         Command::EditSettings { edit } if edit.omitted_admins.is_some() => return false,
+        Command::EditClientAccess { edit: crate::ClientAccessEdit::Report { access, .. } } if access.is_witness => {
+            return false;
+        }
         Command::EditLogStream { edit: LogStreamEdit::Set(config) } if !config.sealed_url.is_empty() => return false,
         _ => {}
     }

@@ -24,7 +24,10 @@ const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 pub(super) fn proposals(state: &State) -> Vec<Proposal> {
     let (replica, session) = (state.replicas().next().unwrap().id, state.sessions().next().unwrap());
     let url = |url: &str| Command::EditClientAccess {
-        edit: ClientAccessEdit::Report { replica, access: ReplicaAccess { server_url: url.into(), virtual_ip: None } },
+        edit: ClientAccessEdit::Report {
+            replica,
+            access: ReplicaAccess { server_url: url.into(), virtual_ip: None, is_witness: false },
+        },
     };
     let edit = WebhookEdit::Create {
         url: WebhookUrl { origin: "https://example.com".into(), sealed: "sealed".into() },

@@ -122,7 +122,11 @@ fn status(options: &Options, local: Option<&LocalSettings>, view: &View) -> Funn
         addresses: view.funnel_addresses().iter().map(ToString::to_string).collect(),
         published,
         checks: checks::all(view, &policy, &dns),
-        ingresses: view.replicas().map(|replica| ingress::describe(view, replica.id)).collect(),
+        ingresses: view
+            .replicas()
+            .filter(|replica| !view.is_witness(replica.id))
+            .map(|replica| ingress::describe(view, replica.id))
+            .collect(),
     }
 }
 

@@ -2,7 +2,7 @@
 
 use futures::future::{BoxFuture, select_ok};
 use http::{HeaderMap, HeaderValue, Request, StatusCode, header};
-use quorumscale_config::{Config, ServerUrl};
+use quorumscale_config::{Config, ServerUrl, key};
 use quorumscale_state::{Relay, State, Time};
 use quorumscale_util::certificate_verifier::CertificateVerifier;
 use quorumscale_util::http_client::{Stream, exchange};
@@ -66,6 +66,9 @@ impl Endpoint {
     /// Returns the addresses in this replica's dial plan entry. Without any, clients connect through a load balancer,
     /// and the listener is probed on the network between the replicas if it is open to that network.
     pub fn of_client_port(file: &Config, url: &ServerUrl) -> Vec<Self> {
+        if file.get(key::CLUSTER_WITNESS) {
+            return Vec::new();
+        }
         let endpoint =
             |address, port, tls| Self { address, port, host: unbracketed(url.host()), tls, path: "/key?v=130".into() };
         let addresses = &file.cluster.client_addresses;

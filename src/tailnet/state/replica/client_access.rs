@@ -64,6 +64,9 @@ pub struct ReplicaAccess {
     pub server_url: String,
     /// `None` if the replica has no `cluster.virtual_ip`.
     pub virtual_ip: Option<VirtualIpReadiness>,
+    /// Whether the replica is a witness, which clients never reach.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_witness: bool,
 }
 
 /// Whether a replica can hold the virtual IP.
@@ -98,6 +101,11 @@ impl State {
     /// Returns a replica's report. Releases before 0.3.0 don't write reports.
     pub fn replica_access(&self, id: ReplicaId) -> Option<&ReplicaAccess> {
         self.tables.replica_access.get(&id).map(|access| &**access)
+    }
+
+    /// Returns true if a replica last reported that it is a witness.
+    pub fn is_witness(&self, id: ReplicaId) -> bool {
+        self.replica_access(id).is_some_and(|access| access.is_witness)
     }
 }
 

@@ -140,6 +140,7 @@ export function roleBadges(status, member) {
     member.id === status.leader && hasQuorum(status) && badge("Leader", "info", { icon: "star" }),
     !isVoter(member) && badge("Learner"),
     member.id === status.preferred_leader && badge("Preferred leader"),
+    status.witnesses?.includes(member.id) && badge("Witness"),
     member.id === status.client_access?.virtual_ip_holder && badge("Virtual IP"),
   ];
 }
