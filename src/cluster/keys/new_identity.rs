@@ -39,6 +39,7 @@ pub fn renew(
         "withdrawals",
         "copy_status",
         "generation",
+        "upgrade",
     ];
     let stays = |row: &Row| !about_members.contains(&Row::kind(&row.key));
     let pending = generation::pending_row(state, Time::cluster_now());

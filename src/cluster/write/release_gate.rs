@@ -48,10 +48,11 @@ impl ReleaseGate {
         if is_current { COMMAND_FORMAT } else { PREVIOUS_FORMAT }
     }
 
-    /// Returns true while an admin keeps the cluster in the previous format. A hold in this replica's file only shows in
+    /// Returns true while an admin or an upgrade keeps the cluster in the previous format. A hold in this replica's file only shows in
     /// its record, so an outdated or missing record counts as one.
     fn is_held_back(&self, view: &State) -> bool {
         view.setting_text("upgrade.hold_format").is_some_and(|it| it == "true")
+            || quorumscale_state::upgrade::active(view).is_some()
             || view.replica(self.node.id()).is_none_or(|own| own.command_format < COMMAND_FORMAT)
     }
 

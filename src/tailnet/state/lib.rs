@@ -72,6 +72,7 @@ pub mod tailnets;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;
 pub mod trash;
+pub mod upgrade;
 mod user;
 mod view;
 pub mod wake;

@@ -31,6 +31,8 @@ pub enum Conflict {
     Certificate(#[from] CertificateDenied),
     #[error(transparent)]
     Settings(#[from] setting_rules::Violation),
+    #[error(transparent)]
+    Upgrade(#[from] crate::upgrade::UpgradeConflict),
     #[error("this change (log entry {0}) hit a bug and was skipped: report it, and don't repeat it")]
     Skipped(u64),
     #[error("someone else changed {0} in the meantime, so nothing was saved: check the current state, and try again")]

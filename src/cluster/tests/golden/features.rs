@@ -9,6 +9,7 @@ use quorumscale_state::restoration::RestorationEdit;
 use quorumscale_state::sharing::{ReceivedShare, ShareEdit, Terms};
 use quorumscale_state::tailnets::{NewTailnet, TailnetEdit};
 use quorumscale_state::trash::{TrashEdit, TrashLimits};
+use quorumscale_state::upgrade::{self, Plan, UpgradeEdit};
 use quorumscale_state::{AdminAction, AuditAuthor, AuthId, NodeId, PendingLogin, SecretHash, TailnetId};
 use quorumscale_state::{
     Alert, AlertKind, Caller, ClientAccessEdit, Command, ConditionGroup, Credential, Envelope, Proposal,
@@ -149,6 +150,10 @@ pub(super) fn proposals(state: &State) -> Vec<Proposal> {
             settings_version: state.settings_version(),
         })),
         feature(Command::Trash(TrashEdit::Restore(vec!["renamed-by-key".into()]))),
+        feature(Command::Upgrade(UpgradeEdit::Start(Plan { version: "9.0.0".into(), ..Plan::default() }))),
+        feature(Command::Upgrade(UpgradeEdit::Advance { revision: 0, step: upgrade::Step::Install(replica) })),
+        feature(Command::Upgrade(UpgradeEdit::Cancel { abandons: false })),
+        feature(Command::Upgrade(UpgradeEdit::Finish)),
         feature(Command::Wake(quorumscale_state::wake::Wake {
             node: session.node,
             address: "00:00:5e:00:53:01".parse().ok(),

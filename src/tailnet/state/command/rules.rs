@@ -256,6 +256,7 @@ pub(crate) fn of(command: &Command, state: &State) -> Rules {
             Rules { cost: usize::from(state.remembered_outcome(key).is_none()), ..tailnet(Upkeep) }
         }
         RebindName(_) => tailnet(Revocation),
+        Upgrade(_) => cluster(Revocation),
         Restoration(crate::restoration::RestorationEdit::Confirm) => cluster(Revocation),
         Restoration(_) | Usage(_) => cluster(Upkeep),
         Share(ShareEdit::Revoke { .. } | ShareEdit::Leave { .. }) => tailnet(Revocation).removing(true),

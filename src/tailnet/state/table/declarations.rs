@@ -29,7 +29,7 @@ use super::{
     UserApproval, UserInvites, Users, VirtualIpTable, WakeAddresses, WebhookAlerts, WebhookAttempts, WebhookEvents,
     WebhookQueues, Webhooks, Withdrawals,
 };
-use super::{AllowListTable, Confirmations, CopyStatusTable, GenerationTable};
+use super::{AllowListTable, Confirmations, CopyStatusTable, GenerationTable, UpgradeTable};
 use super::{LoginNames, PolicyNames};
 use crate::{
     ApiKeyId, AuditTarget as Target, AuthKeyId, ConsoleSessionKind, NodeId, Owner, UserId, audit, funnel_domains,
@@ -71,6 +71,7 @@ declare! {
     ServerKeysTable: Counted, Local, unaudited(), [];
     CopyStatusTable: Counted, Local, unaudited(), [];
     GenerationTable: Counted, Local, unaudited(), [];
+    UpgradeTable: Counted, Local, unaudited(), [];
     Replicas: Counted, Local, unaudited(), [];
     ReplicaAccessTable: Counted, Local, unaudited(), [part_of(Parent::Replica, Handled)];
     Withdrawals: Counted, Local, unaudited(), [part_of(Parent::Replica, Handled)];

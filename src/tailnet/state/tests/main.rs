@@ -44,6 +44,7 @@ mod sessions;
 mod ssh;
 mod stateful_set;
 mod trash;
+mod upgrade;
 mod users;
 mod webhooks;
 

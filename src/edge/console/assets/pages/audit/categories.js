@@ -38,6 +38,7 @@ export const CATEGORIES = {
   lock: ["Tailnet lock", "lock"],
   tailnet: ["Tailnets", "layers"],
   trash: ["Trash", "trash"],
+  upgrade: ["Upgrades", "upload"],
   user: ["Users", "user"],
   webhook: ["Webhooks", "webhook"],
 };
