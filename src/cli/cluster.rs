@@ -6,11 +6,11 @@ mod client_access;
 mod data_dir;
 pub(super) mod encryption;
 mod events;
+mod formation;
 mod invitations;
 mod recover;
 mod show;
 pub(super) mod snapshot;
-mod stateful_set;
 mod status;
 mod upgrade;
 
@@ -137,7 +137,7 @@ enum Command {
     /// Removes the replicas of departing pods before Kubernetes stops them, and fails if that would lose the quorum. The
     /// Helm chart runs this command before an upgrade. The new number takes precedence over
     /// cluster.stateful_set.replicas_path for five minutes.
-    Resize(stateful_set::Resize),
+    Resize(formation::Resize),
     /// Let a StatefulSet whose pods are all empty create a new cluster
     ///
     /// Run this command in pod 0. The new cluster has no users or nodes.
@@ -177,8 +177,8 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
         Command::Snapshot(group) => snapshot::run(context, group).await,
         Command::Recover { production } => recover::run(context, production).await,
         Command::Confirm => confirm(context).await,
-        Command::Resize(args) => stateful_set::resize(context, &args).await,
-        Command::Bootstrap => stateful_set::bootstrap(context),
+        Command::Resize(args) => formation::resize(context, &args).await,
+        Command::Bootstrap => formation::bootstrap(context),
         Command::SkipEntry { index, same_kind } => {
             context.require_confirmation(&format!("Discard the write in log entry {index} on all replicas?"))?;
             let (client, body) = (

@@ -14,7 +14,7 @@
 //! | [`calls`], [`history_sync`] | Requests between the features of two replicas |
 //! | `peer_monitor` | Whether this replica reaches the others and has a quorum |
 //! | `membership`, [`invite`] | Adds, promotes and removes replicas |
-//! | [`stateful_set`] | Automatic membership for the pods of a StatefulSet |
+//! | [`formation`] | Automatic membership for servers that share one configuration |
 //! | `keys` | The cluster secret, and the server keys that it encrypts |
 //! | `health`, `integrity` | Disk and clock problems, and checks that all replicas have the same records |
 //! | `status` | `cluster status` |
@@ -32,6 +32,7 @@ pub mod crashes;
 mod errors;
 mod fatal;
 mod feed;
+pub mod formation;
 mod health;
 mod integrity;
 pub mod invite;
@@ -47,7 +48,6 @@ mod raft;
 mod read;
 pub mod recover;
 mod replica;
-pub mod stateful_set;
 mod status;
 mod store;
 pub mod succession;

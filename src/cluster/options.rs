@@ -22,7 +22,7 @@ pub struct Options {
     /// How to interpret an empty data directory.
     pub initial_state: crate::InitialState,
     /// Automatic membership. If this is set, `id`, `peers` and `initial_state` are determined at startup.
-    pub stateful_set: Option<crate::stateful_set::StatefulSet>,
+    pub stateful_set: Option<crate::formation::StatefulSet>,
     pub secret_path: PathBuf,
     /// The previous secret, during a rotation.
     pub previous_secret_path: Option<PathBuf>,

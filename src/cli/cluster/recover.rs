@@ -2,15 +2,15 @@
 //! permanently lost.
 
 use super::data_dir::check_data_dir_owner;
-use super::stateful_set;
+use super::formation;
 use super::status::{can_write, get_status};
 use crate::cli::context::Context;
 use crate::cli::error::Error;
 use crate::cli::production;
 use crate::cli::table::{Cell, Table, TableStyle};
 use quorumscale_api::route::V1;
+use quorumscale_cluster::formation::stored_id;
 use quorumscale_cluster::recover::{Recovery, RecoveryPlan, Survivors};
-use quorumscale_cluster::stateful_set::stored_id;
 use quorumscale_state::ReplicaId;
 use quorumscale_state::restoration::CopyStatus;
 use serde_json::{Value, json};
@@ -26,7 +26,7 @@ pub(super) async fn run(context: &mut Context<'_>, is_production: bool) -> Resul
         if status["has_earlier_format"] == true {
             context.warn(production::ENDS_DOWNGRADE);
         }
-        return stateful_set::request_recovery(context, &config, id, is_production);
+        return formation::request_recovery(context, &config, id, is_production);
     }
     let stored = match config.cluster.stateful_set {
         Some(_) => stored_id(&config.data_dir).map_err(|error| Error::message(error.to_string()))?,

@@ -3,6 +3,7 @@
 use crate::backup::former_secrets;
 use crate::fatal::die;
 use crate::feed::Feed;
+use crate::formation::{self, Member, PodService};
 use crate::health::disk_latency::SyncLatency;
 use crate::keys::secret::{SecretSlot, Secrets};
 use crate::keys::store::KeyStore;
@@ -15,7 +16,6 @@ use crate::raft::types::Raft;
 use crate::replica::bootstrap::StartRole;
 use crate::replica::runtime::OwnRuntime;
 use crate::replica::{Replica, ShutdownHandles};
-use crate::stateful_set::{self, Member, PodService};
 use crate::store::{IdleTrim, StateMachine, Store, StoreError, discard_unused};
 use crate::{Options, StartError};
 use futures::future::BoxFuture;
@@ -52,7 +52,7 @@ async fn join_and_start(
 ) -> Result<Arc<Replica>, StartError> {
     let mut secret = SecretSlot::Current;
     if let Some(set) = &options.stateful_set {
-        let identity = Box::pin(stateful_set::join(&options, set, waiting)).await?;
+        let identity = Box::pin(formation::join(&options, set, waiting)).await?;
         (options.id, options.initial_state, secret) = (identity.id, identity.initial_state, identity.secret);
         options.peers.clear();
     }

@@ -5,8 +5,8 @@ use crate::cli::context::Context;
 use crate::cli::error::Error;
 use crate::cli::production;
 use clap::Args;
+use quorumscale_cluster::formation::{self, PeerAddress};
 use quorumscale_cluster::has_data;
-use quorumscale_cluster::stateful_set::{self, PeerAddress};
 use quorumscale_config::{Config, duration};
 use serde_json::json;
 use std::path::PathBuf;
@@ -29,10 +29,10 @@ pub(super) struct Resize {
 pub(super) async fn resize(context: &mut Context<'_>, args: &Resize) -> Result<(), Error> {
     let size =
         args.replicas.as_ref().ok_or_else(|| Error::message("missing argument: specify the number of REPLICAS"))?;
-    let size = stateful_set::parse_size(size).map_err(|error| invalid("REPLICAS", size, error))?;
+    let size = formation::parse_size(size).map_err(|error| invalid("REPLICAS", size, error))?;
     let (addresses, secret_path) = peers(context, args)?;
     let time_limit = duration::prometheus(&args.timeout).map_err(|error| invalid("--timeout", &args.timeout, error))?;
-    let resized = stateful_set::resize(&addresses, &secret_path, size, time_limit).await;
+    let resized = formation::resize(&addresses, &secret_path, size, time_limit).await;
     resized.map_err(|error| Error::message(format!("cannot change the number of replicas to {size}: {error}")))?;
     context.show(format!("The StatefulSet can now be scaled to {size}"), &json!({ "replicas": size }))
 }
@@ -73,7 +73,7 @@ pub(super) fn bootstrap(context: &mut Context<'_>) -> Result<(), Error> {
     }
     check_data_dir_owner(&config.data_dir)?;
     context.require_confirmation("Do you want to create a cluster with no users or nodes?")?;
-    stateful_set::allow_bootstrap(&config.data_dir).map_err(|error| unwritable(&config, &error))?;
+    formation::allow_bootstrap(&config.data_dir).map_err(|error| unwritable(&config, &error))?;
     let line = "Pod 0 will create the cluster as soon as all pods respond that they are empty";
     context.show(line, &json!({ "Result": line }))
 }
@@ -93,7 +93,7 @@ pub(super) fn request_recovery(
         "Only continue if the other volumes are permanently lost. Create a new cluster from replica {id}?"
     ))?;
     let status = production::choose(context, is_production);
-    stateful_set::request_recovery(&config.data_dir, status).map_err(|error| unwritable(config, &error))?;
+    formation::request_recovery(&config.data_dir, status).map_err(|error| unwritable(config, &error))?;
     let line = "Recovery requested. The pod will restart and log the result";
     let text = line.to_owned() + &production::reminder(status, &context.invocation());
     context.show(text, &json!({ "Result": line }))
