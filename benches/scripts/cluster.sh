@@ -150,7 +150,7 @@ stop() {
   for file in "$cluster"/node${1:-*}/pid; do
     pid=$(cat "$file" 2>/dev/null) || continue
     is_ours "$pid" || continue
-    kill -TERM "$pid"
+    kill -INT "$pid"
     pids+=("$pid")
   done
   for pid in "${pids[@]}"; do

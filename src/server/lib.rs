@@ -35,6 +35,7 @@ mod startup_files;
 mod stateful_set;
 mod tailnets;
 mod tls_files;
+mod turns;
 mod watchdog;
 
 use futures::future::LocalBoxFuture;
@@ -75,7 +76,7 @@ const DRAIN: Duration = Duration::from_millis(1500);
 /// The drain time allowed per open stream, so that a replica with few streams stops quickly.
 const DRAIN_PER_STREAM: Duration = Duration::from_millis(10);
 /// The further time for handing over more streams than that. A pace that overloads the other replicas delays
-/// everyone, whereas a client loses nothing by waiting for its turn.
+/// everyone, whereas a client loses nothing by waiting for its turn. It includes the wait for the other replicas.
 const HANDOVER: Duration = Duration::from_secs(120);
 /// The deadline for the rest of the shutdown, which takes less than five seconds. Unfinished work is safe to abandon,
 /// because every acknowledged write is already on disk.
@@ -98,7 +99,8 @@ impl StartError {
     }
 }
 
-/// Runs a replica until SIGTERM, SIGINT or SIGQUIT. SIGHUP reloads the policy file and the certificate.
+/// Runs a replica until SIGTERM, SIGINT or SIGQUIT. SIGHUP reloads the policy file and the certificate. After SIGTERM,
+/// the replica first waits for its turn.
 ///
 /// The future is boxed so that it is compiled once, in this crate, rather than in every binary.
 pub fn run(config: Config) -> LocalBoxFuture<'static, Result<(), StartError>> {
@@ -141,6 +143,7 @@ async fn serve(mut config: Config, attempt: &mut Option<Attempt>) -> Result<(), 
     *attempt = first_start.map(|first_start| Attempt { first_start, cluster: cluster.clone(), stop: stop.clone() });
     cluster.install_clock();
     cluster.install_gate();
+    let turns = turns::Turns::new(&cluster);
     let history = History::new(&cluster);
     if config.get(key::DEVICES_APPROVAL) {
         // Device approval only takes effect once this replica's record is written, so block registration until then.
@@ -280,8 +283,18 @@ async fn serve(mut config: Config, attempt: &mut Option<Attempt>) -> Result<(), 
     );
 
     cluster.restart_requested().run_until_cancelled(signals.wait(&[&reload, &reload_certificate])).await;
+    let signaled_at = tokio::time::Instant::now();
+    if signals.allows_waiting {
+        let (reloads, restart) = ([&*reload, &*reload_certificate], cluster.restart_requested());
+        tokio::select! {
+            _ = turns.wait(turns::max_absence()) => {}
+            () = async { while signals.allows_waiting { signals.wait(&reloads).await } } => {}
+            () = restart.cancelled() => {}
+        }
+    }
+    turns.claim();
     tracing::info!("stopping");
-    let handover = (drain_time(&sites.hubs()) > DRAIN).then_some(HANDOVER);
+    let handover = (drain_time(&sites.hubs()) > DRAIN).then_some(HANDOVER.saturating_sub(signaled_at.elapsed()));
     quorumscale_cluster::end_process_after(STOP_TIMEOUT + handover.unwrap_or_default());
     // Hand over the virtual IP first, because that requires a write.
     stop_access.cancel();
@@ -327,6 +340,8 @@ async fn start_settings(
 struct Signals {
     stop: [tokio::signal::unix::Signal; 3],
     reload: tokio::signal::unix::Signal,
+    /// Whether the last shutdown signal was SIGTERM.
+    allows_waiting: bool,
 }
 
 impl Signals {
@@ -334,22 +349,23 @@ impl Signals {
         Ok(Self {
             stop: [signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?, signal(SignalKind::quit())?],
             reload: signal(SignalKind::hangup())?,
+            allows_waiting: false,
         })
     }
 
     /// Waits for a shutdown signal, and notifies `reload` on each SIGHUP.
     async fn wait(&mut self, reload: &[&Notify]) {
         let [terminate, interrupt, quit] = &mut self.stop;
-        loop {
+        self.allows_waiting = loop {
             tokio::select! {
-                _ = terminate.recv() => return,
-                _ = interrupt.recv() => return,
-                _ = quit.recv() => return,
+                _ = terminate.recv() => break true,
+                _ = interrupt.recv() => break false,
+                _ = quit.recv() => break false,
                 _ = self.reload.recv() => {
                     tracing::info!("received SIGHUP, reloading the policy file and the certificate");
                     reload.iter().for_each(|reload| reload.notify_one());
                 }
             }
-        }
+        };
     }
 }

@@ -42,7 +42,7 @@
 //!
 //! | Target | Faults |
 //! |---|---|
-//! | Processes | SIGKILL and SIGSTOP of the leader or a follower, a rolling restart, SIGKILL or SIGTERM of all replicas, loss of a majority |
+//! | Processes | SIGKILL and SIGSTOP of the leader or a follower, a rolling restart, SIGKILL or SIGINT of all replicas, loss of a majority |
 //! | Network | One-way and two-way partitions, a blocked port, a partial partition, a flapping follower, slow and lossy links |
 //! | Disks and clocks | A slow disk, a full disk, a clock that jumps by up to five minutes |
 //! | Membership | A leadership transfer; adding, promoting and removing a member, including while the leader is killed or packets are lost |

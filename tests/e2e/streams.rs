@@ -1,7 +1,7 @@
 //! Map streams during replica shutdowns, crashes and restarts. Streams on the affected replica move quickly, and all
 //! others stay open. `Watchers` reconnect like stock clients.
 
-use crate::support::{Cluster, Machine, Watchers, eventually, server_key};
+use crate::support::{Cluster, Machine, Watchers, eventually, eventually_some, server_key};
 use std::collections::HashSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -55,18 +55,34 @@ async fn leader_kill_moves_only_its_streams() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn simultaneous_restarts_take_turns() {
+    let mut cluster = Cluster::start(3).await;
+    let mut waiting = vec![1, 2, 3];
+    waiting.iter().for_each(|id| cluster.signal(*id, "TERM"));
+    while !waiting.is_empty() {
+        let find = || waiting.iter().copied().find(|id| cluster.reap_if_exited(*id));
+        let stopped = eventually_some("the next replica stops", STOP_TIMEOUT, find).await;
+        waiting.retain(|id| *id != stopped);
+        // This needs both of the other replicas.
+        cluster.create_user(stopped % 3 + 1, &format!("without{stopped}"));
+        cluster.start_replica(stopped);
+    }
+    cluster.ok(1, &["cluster", "wait", "--voters", "3", "--timeout", "60s"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn full_restart_marks_no_node_offline() {
     let mut cluster = Cluster::start(3).await;
     let key = reusable_key(&cluster).await;
     let watchers = Watchers::start(&cluster, &[1, 2, 3], 9, &key).await;
-    for round in ["SIGTERM", "SIGKILL"] {
+    for round in ["SIGINT", "SIGKILL"] {
         for id in 1..=3 {
             match round {
-                "SIGTERM" => cluster.signal(id, "TERM"),
+                "SIGINT" => cluster.signal(id, "INT"),
                 _ => cluster.kill(id),
             }
         }
-        if round == "SIGTERM" {
+        if round == "SIGINT" {
             eventually("all replicas stop", STOP_TIMEOUT, || {
                 (1..=3).all(|id| !cluster.is_running(id) || cluster.reap_if_exited(id))
             })

@@ -236,11 +236,11 @@ impl Cluster {
         self.replica_mut(id).kill();
     }
 
-    /// Sends SIGTERM to a replica and waits for it to exit.
+    /// Stops a replica as `systemctl stop` does, without waiting for its turn, and waits for it to exit.
     pub async fn stop(&mut self, id: u64) {
         let mut process = self.replica_mut(id).take();
-        process.signal("TERM");
-        eventually(&format!("replica {id} stops on SIGTERM"), STOP_TIMEOUT, || process.exit_status().is_some()).await;
+        process.signal("INT");
+        eventually(&format!("replica {id} stops on SIGINT"), STOP_TIMEOUT, || process.exit_status().is_some()).await;
         let status = process.exit_status();
         assert!(
             status.is_some_and(|s| s.success()),

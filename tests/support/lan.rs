@@ -137,10 +137,10 @@ impl Lan {
         eventually("the cluster is healthy", TIMEOUT, || REPLICAS.into_iter().all(is_healthy)).await;
     }
 
-    /// Stops a replica with SIGTERM.
+    /// Stops a replica as `systemctl stop` does, without waiting for its turn.
     pub async fn stop(&mut self, id: u64) {
         let mut process = self.replica(id).take();
-        process.signal("TERM");
+        process.signal("INT");
         eventually("the replica stops", TIMEOUT, || process.exit_status().is_some()).await;
     }
 

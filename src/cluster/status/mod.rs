@@ -56,6 +56,24 @@ pub struct ClusterStatus {
     pub pods: Vec<PodStatus>,
 }
 
+impl ClusterStatus {
+    /// Returns the members that count toward the quorum.
+    pub fn voters(&self) -> impl Iterator<Item = &MemberStatus> {
+        self.members.iter().filter(|member| member.role != "learner")
+    }
+
+    /// Returns the number of voters that form a quorum.
+    pub fn majority(&self) -> usize {
+        self.voters().count() / 2 + 1
+    }
+
+    /// Returns true if there is a quorum, and it doesn't depend on this replica.
+    pub fn can_stop(&self, id: u64) -> bool {
+        let others = self.voters().filter(|voter| voter.id != id && voter.healthy);
+        self.has_quorum && (others.count() >= self.majority() || self.voters().all(|voter| voter.id != id))
+    }
+}
+
 /// A pod of a StatefulSet, and its current replica.
 #[derive(Clone, Debug, PartialEq, Eq, schemars::JsonSchema, serde::Serialize, serde::Deserialize)]
 pub struct PodStatus {
