@@ -279,6 +279,22 @@ groups:
           summary: "An upgrade, a secret rotation or a membership change has not finished ({{ $labels.kind }})."
           action: "\"cluster status\" shows the next step."
 
+      - alert: QuorumscaleUpgradeFailed
+        expr: max(quorumscale_status_problem{job="quorumscale", kind="upgrade"}) == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "An upgrade has failed, or is still rolling back."
+          action: "\"cluster upgrade status\" shows the reason and each replica's release."
+
+      - alert: QuorumscaleNewRelease
+        expr: max(quorumscale_status_problem{job="quorumscale", kind="new-release"}) == 1
+        for: 3h
+        labels: { severity: warning }
+        annotations:
+          summary: "A new release is available, or the check for one is failing."
+          action: "\"cluster status\" shows the release and the command that installs it."
+
       - alert: QuorumscaleWritesStalled
         expr: max(quorumscale_status_problem{job="quorumscale", kind="writes-stalled"}) == 1
         for: 1m

@@ -35,6 +35,8 @@ pub(super) const EXAMPLES: &[&str] = &[
     "cluster promote 4",
     "cluster remove 3",
     "cluster transfer-leader 2",
+    "cluster upgrade start ./release --wait 1d",
+    "cluster upgrade status",
     "cluster upgrade hold",
     "cluster upgrade finish",
     "backup save backup.snapshot --passphrase-file passphrase",
@@ -108,7 +110,7 @@ enum Command {
         #[arg(long)]
         same_kind: bool,
     },
-    /// Keep an upgrade reversible, or finish it
+    /// Upgrade all replicas to a new release, or go back
     Upgrade(upgrade::Group),
     /// Switch the cluster to a new secret
     ///

@@ -36,6 +36,7 @@ mod stateful_set;
 mod tailnets;
 mod tls_files;
 mod turns;
+mod upgrade;
 mod watchdog;
 
 use futures::future::LocalBoxFuture;
@@ -183,7 +184,7 @@ async fn serve(mut config: Config, attempt: &mut Option<Attempt>) -> Result<(), 
         live: live.clone(),
         derp_map,
         history: history.clone(),
-        outbound,
+        outbound: outbound.clone(),
         hosts,
         stop: stop.clone(),
     };
@@ -252,7 +253,9 @@ async fn serve(mut config: Config, attempt: &mut Option<Attempt>) -> Result<(), 
         &stop,
         identity::announce(cluster.clone(), identity, settings.clone(), live.clone(), names_reserved, stop.clone()),
     );
-    spawn_cancellable(&stop, join_check::run(cluster.clone(), config.clone(), live.clone()));
+    let join_problem = tokio::sync::watch::Sender::new(Some(join_check::NOT_RUN.to_owned()));
+    upgrade::start(&cluster, settings.clone(), outbound, join_problem.subscribe(), &stop);
+    spawn_cancellable(&stop, join_check::run(cluster.clone(), config.clone(), live.clone(), join_problem));
     spawn_cancellable(&stop, dns_records::run(cluster.clone(), live.clone()));
     spawn_cancellable(&stop, ownership::run(cluster.clone(), live.clone()));
     spawn_restarting(&stop, &cluster, "traffic sampling", move |it| sampler::run(it, history.clone()));

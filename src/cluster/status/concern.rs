@@ -46,6 +46,8 @@ pub enum Concern {
     Mail,
     MixedReleases,
     NameServer,
+    /// `upgrade.release_url` has a newer release, or cannot be read.
+    NewRelease,
     NoMajority,
     NoQuorum,
     /// Cloned nodes, and nodes that use a former `server_url`.
@@ -88,6 +90,8 @@ pub enum Concern {
     /// A restored or recovered cluster is not confirmed as production.
     Unconfirmed,
     Unstable,
+    /// `cluster upgrade start` has failed, or is rolling back.
+    Upgrade,
     UpgradeDropped,
     VirtualIp,
     /// The leader has a quorum, but no majority stores its entries.
@@ -125,9 +129,11 @@ impl Concern {
             | Self::JoinsDegraded
             | Self::JoinsFail
             | Self::JoinsUnverified
+            | Self::NewRelease
             | Self::OrphanedCredentials
             | Self::PlainHttp
             | Self::PolicyNotDelivered
+            | Self::Upgrade
             | Self::WritesStalled => Placement::ClusterNote,
             _ => Placement::ReplicaNote,
         }

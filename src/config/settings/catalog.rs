@@ -418,6 +418,12 @@ declare! {
             "Keeps the current data format during an upgrade, so that all replicas can go back to the previous \
              release.",
             label("Hold the data format");
+        UPGRADE_RELEASE_URL: Text = "upgrade.release_url", Unset,
+            "The URL of a directory that always has the latest release. If set, each replica checks it daily, and the \
+             cluster's status reports a newer release.",
+            check(is_link, "must be an http:// or https:// URL of at most 2048 bytes"),
+            example("https://example.com/quorumscale/latest"), label("Check for new releases at"),
+            manual("guides/upgrading#check-for-new-releases");
     }
     "Default quotas" for Admin, manual("guides/tailnets#set-quotas") {
         QUOTAS_NODES: Number = "quotas.nodes", Value("1000"),

@@ -26,7 +26,7 @@
 //! | `policy` | the policy, its history, tests and explanations |
 //! | `tailnet` | settings, DNS, imports and the stream of changes |
 //! | [`tailnets`], [`usage`], [`shares`] | hosted tailnets, what they use, and the nodes that tailnets share |
-//! | `cluster` | health, membership, invitations and backups |
+//! | `cluster` | health, membership, invitations, upgrades and backups |
 //! | [`trash`], `impact`, [`stranded`] | undoing deletions, previewing them, and the aftermath of a restore |
 //! | `audit` | the audit log |
 //! | `console` | console sessions and sign-in |
@@ -167,6 +167,7 @@ pub fn operations() -> Permitted {
         admin(cluster::health::operations()),
         admin(cluster::operations()),
         admin(within(Reach::CLUSTER, cluster::invitations::operations())),
+        admin(within(Reach::CLUSTER, cluster::upgrade::operations())),
         group(within(Reach::CLUSTER, tailnets::operations()), ReadTailnets, Administer),
         group(shares::operations(), ReadShares, ManageShares),
         group(trash::operations(), ReadTailnet, ManageTrash),

@@ -53,6 +53,7 @@ pub use crate::v2::webhook::{Webhook, WebhookDeliveries, WebhookDelivery, Webhoo
 pub use quorumscale_admin::formats::ZERO_TIME;
 
 // Shared with the CLI, and not part of the stable API.
+pub use crate::cluster::upgrade::{UpgradePhase, UpgradeProgress, UpgradeReplica, UpgradeStatus};
 pub use crate::cluster::{ClusterAnswer, debug_bundle};
 pub use quorumscale_admin::error_text;
 pub use quorumscale_admin::wireguard::file as wireguard_file;

@@ -51,6 +51,7 @@ pub mod shares;
 pub mod tailnets;
 pub mod task;
 pub mod trash;
+pub mod upgrade;
 pub mod users;
 pub mod webhooks;
 pub mod wireguard;

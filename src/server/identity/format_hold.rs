@@ -4,7 +4,7 @@
 use quorumscale_cluster::{Cluster, Concern};
 use quorumscale_config::key;
 use quorumscale_settings::TailnetSettings;
-use quorumscale_state::{COMMAND_FORMAT, PREVIOUS_FORMAT};
+use quorumscale_state::{COMMAND_FORMAT, PREVIOUS_FORMAT, upgrade};
 
 /// Returns the format for this replica's record, and reports a hold in the status.
 pub(super) async fn announced_format(cluster: &Cluster, settings: &TailnetSettings) -> u32 {
@@ -31,7 +31,8 @@ pub(super) async fn announced_format(cluster: &Cluster, settings: &TailnetSettin
     let unfinished = holder.filter(|_| is_announced).map(|holder| {
         format!("replica {} still holds the data format, and with it the new rules: start or remove it", holder.id)
     });
-    let format = if note.is_some() || is_unknown { PREVIOUS_FORMAT } else { COMMAND_FORMAT };
+    let is_upgrading = upgrade::active(&cluster.view()).is_some();
+    let format = if note.is_some() || is_unknown || is_upgrading { PREVIOUS_FORMAT } else { COMMAND_FORMAT };
     cluster.report(Concern::FormatHeld, note.or(unfinished));
     format
 }

@@ -29,6 +29,7 @@ const SHORT_INTERVAL: Duration = Duration::from_secs(1);
 const CONFIRMATION: Duration = Duration::from_secs(6);
 /// The file in `data_dir` with the last URL that passed, so that a restart doesn't turn a failure into a warning.
 const PASSED_FILE: &str = "join-check-passed";
+pub const NOT_RUN: &str = "its join check has not run yet";
 const MAX_ADDRESSES: usize = 16;
 const VERDICTS: [Concern; 3] = [Concern::JoinsFail, Concern::JoinsDegraded, Concern::JoinsUnverified];
 
@@ -49,12 +50,21 @@ struct JoinCheck {
     file: Config,
     url: ServerUrl,
     passing: watch::Sender<Option<BTreeSet<IpAddr>>>,
+    own_problem: watch::Sender<Option<String>>,
 }
 
-/// Runs until the future is dropped.
-pub async fn run(cluster: Cluster, file: Config, config: LiveConfig) {
-    let check =
-        move |url| JoinCheck { cluster: cluster.clone(), file: file.clone(), url, passing: Default::default() }.run();
+/// Runs until the future is dropped. `own_problem` receives the reason why this replica's own listener fails the check.
+pub async fn run(cluster: Cluster, file: Config, config: LiveConfig, own_problem: watch::Sender<Option<String>>) {
+    let check = move |url| {
+        JoinCheck {
+            cluster: cluster.clone(),
+            file: file.clone(),
+            url,
+            passing: Default::default(),
+            own_problem: own_problem.clone(),
+        }
+        .run()
+    };
     quorumscale_settings::restart_on_change(config, |config| config.server_url.clone(), check).await;
 }
 
@@ -73,6 +83,7 @@ impl JoinCheck {
             if !is_saved && self.passing.borrow().is_some() {
                 is_saved = tokio::fs::write(&file, &url).await.is_ok();
             }
+            self.own_problem.send_replace(round.as_ref().map_or(Some(NOT_RUN.into()), |it| self.own_failure(it)));
             // Clients never see the certificate of a replica that is behind a proxy that terminates TLS.
             let own = round.as_ref().and_then(Round::own_problem).filter(|_| self.file.trusted_proxies.is_empty());
             // The URL is not expected to lead to a copy before that is confirmed as production.
@@ -90,6 +101,12 @@ impl JoinCheck {
             }
             self.cluster.metronome().tick(if is_steady { INTERVAL } else { SHORT_INTERVAL }).await;
         }
+    }
+
+    fn own_failure(&self, round: &Round) -> Option<String> {
+        let is_proxied = !self.file.trusted_proxies.is_empty();
+        let failure = round.own.as_ref().err().filter(|it| !(is_proxied && matches!(it, Failure::Certificate(_))))?;
+        Some(format!("its listener fails the join check: {failure}"))
     }
 
     fn publish(&self, verdict: Option<(Concern, String)>) {

@@ -411,6 +411,11 @@ impl StreamingResponse {
         self.response.status()
     }
 
+    /// Returns the location that the response redirects to.
+    pub fn redirect(&self) -> Option<&str> {
+        self.response.headers().get(header::LOCATION).filter(|_| self.status().is_redirection())?.to_str().ok()
+    }
+
     /// Returns how long the server asks clients to wait, which is zero if it doesn't say.
     pub fn retry_after(&self) -> Duration {
         retry_after(self.response.headers())

@@ -7,6 +7,7 @@ pub mod health;
 mod history;
 pub mod invitations;
 mod network;
+pub mod upgrade;
 
 use crate::rest::body::{Body, OptionalBody};
 use crate::rest::json::Json;

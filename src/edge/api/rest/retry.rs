@@ -42,8 +42,8 @@ pub(super) async fn run_once(
     body: Body,
     handler: Handler,
 ) -> Result<Response, ApiError> {
-    // A backup is a download, which a retry has to repeat.
-    if !parts.headers.contains_key("idempotency-key") || operation == "createBackup" {
+    // A backup is a download, which a retry has to repeat. A part of a release can be repeated, and is not stored.
+    if !parts.headers.contains_key("idempotency-key") || ["createBackup", "uploadRelease"].contains(&operation) {
         return Ok(handler(parts, body).await);
     }
     let scoped_key = WriteContext::from_request_parts(&mut parts, &tailnet).await?.idempotency_key.unwrap_or_default();

@@ -5,7 +5,7 @@
 //! held for as long as the upgrade is active, so that every replica can go back.
 //!
 //! Two releases read and write this record during each upgrade. It has no deadlines: the leader measures time with its
-//! monotonic clock, so neither a wrong clock nor an outage can roll an upgrade back or finish it.
+//! monotonic clock, so neither a wrong clock nor a power failure can roll an upgrade back or finish it.
 
 mod decide;
 
@@ -37,13 +37,13 @@ pub struct Plan {
 /// The current or latest upgrade.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Upgrade {
-    /// The log index at which the upgrade started.
+    /// The serial number of the command that started the upgrade.
     pub id: u64,
-    /// The log index of the last change. A step or a report that is based on an earlier one is ignored.
+    /// That of the last change. A step or a report that is based on an earlier one is ignored.
     pub revision: u64,
     pub plan: Plan,
     pub phase: Phase,
-    /// These two times are only for display.
+    /// No step depends on these two times.
     pub started: Time,
     pub changed: Time,
     /// The path of the backup from before the first restart.

@@ -24,7 +24,7 @@ const V1: &Rules = &[
         listAccessRequests listOrphans listUserAssets listScimConnections \
         listTrash previewImpact listStrandedClients listTailnets getTailnetUsage listShares \
         listChanges health listInvitations getCluster listClusterEvents getClusterActivity getNetwork \
-        getDebugBundle \
+        getDebugBundle getUpgrade \
         verifyCluster listConsoleSessions getFunnel listFunnelNodes listApiKeys getIdTokenIssuer \
         getLockStatus listReservations listNodeAttributes getNodePeers listRelayedNodes \
         listUnapprovedNodes listWireguardWarnings getWireguardConfig testPolicy comparePolicy explainAccess explainSsh \
@@ -43,6 +43,7 @@ const V1: &Rules = &[
         restoreTrash purgeTrash emptyTrash createShare acceptShare endShare \
         createTailnet updateTailnet deleteTailnet exportTailnet importTailnet \
         createInvitation revokeInvitation addMember promoteMember removeMember transferLeader skipLogEntry rotateSecret \
+        startUpgrade uploadRelease cancelUpgrade finishUpgrade \
         confirmCluster listRecordings getRecording backUpNow sendTestEmail \
         getBackup createBackup endConsoleSession createConsoleLink enableFunnel disableFunnel rejectNode createApiKey \
         expireApiKey deleteApiKey deleteApiKeyById rotateIdTokenKey allowLockInit revokeLockInit setNodeAttribute \
