@@ -13,6 +13,7 @@ mod show;
 pub(super) mod snapshot;
 mod status;
 mod upgrade;
+mod wait;
 
 use super::client::CHANGE_TIMEOUT;
 use super::context::Context;
@@ -28,6 +29,8 @@ use status::{can_write, get_status};
 use std::time::Duration;
 
 pub(super) const EXAMPLES: &[&str] = &[
+    "cluster wait --voters 3",
+    "cluster wait --for safe-to-stop --timeout 10m",
     "cluster events",
     "cluster activity --range 24h",
     "cluster invite",
@@ -63,6 +66,10 @@ enum Command {
     ///
     /// Exits with 0 as long as the cluster accepts writes, even if a replica is down.
     Status,
+    /// Wait until the cluster is healthy, or until a replica has caught up or is safe to stop
+    ///
+    /// Keeps waiting while the server is starting or has no quorum. Exits with 1 and the reason after the timeout.
+    Wait(wait::Wait),
     /// List replicas
     Members,
     /// List outages, leader changes, membership changes and failed backups, newest first
@@ -144,6 +151,9 @@ enum Command {
     ///
     /// Run this command in pod 0. The new cluster has no users or nodes.
     Bootstrap,
+    /// Install a staged release (run by quorumscale-install.service)
+    #[command(hide = true)]
+    Installer,
 }
 
 #[derive(Debug, Args)]
@@ -160,6 +170,8 @@ struct Leader {
 pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), Error> {
     match group.command {
         Command::Status => status(context).await,
+        Command::Wait(args) => wait::run(context, &args).await,
+        Command::Installer => quorumscale_release::run_unit().map_err(|error| Error::message(error.to_string())),
         Command::Members => members(context).await,
         Command::Events(args) => events::list(context, &args).await,
         Command::Activity(period) => activity::show(context, &period).await,

@@ -1,7 +1,8 @@
 # Helpers shared by tools/package/deb, tools/package/archive and tools/package/image. Source this file; don't run it.
 #
 # QUORUMSCALE_BINARY overrides target/release/quorumscale, and ARCHITECTURE is that binary's Debian architecture. When
-# cross-compiling, set QUORUMSCALE_HOST_BINARY to a binary that runs on this machine.
+# cross-compiling, set QUORUMSCALE_HOST_BINARY to a binary that runs on this machine. RELEASE_PUBLIC_KEY is the file
+# with the key that the package pins when it is first installed.
 # shellcheck shell=bash disable=SC2034
 
 source "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
@@ -47,7 +48,10 @@ stage() {
   local tree=$1 name names
   put() { install -D -m "$1" "$2" "$tree/$3"; }
   strip_program "$tree/usr/bin/quorumscale"
-  put 644 "$root/packaging/systemd/quorumscale.service" lib/systemd/system/quorumscale.service
+  for name in quorumscale.service quorumscale-install.{path,service}; do
+    put 644 "$root/packaging/systemd/$name" "lib/systemd/system/$name"
+  done
+  [ -z "${RELEASE_PUBLIC_KEY:-}" ] || put 644 "$RELEASE_PUBLIC_KEY" usr/share/quorumscale/release.pub
   put 644 "$root/packaging/systemd/virtual-ip.conf" usr/share/quorumscale/virtual-ip.conf
   put 755 "$root/packaging/systemd/allow-virtual-ip" usr/share/quorumscale/allow-virtual-ip
   put 644 "$root/packaging/deb/config.yaml" etc/quorumscale/config.yaml

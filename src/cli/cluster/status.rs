@@ -7,9 +7,14 @@ use quorumscale_cluster::{ClusterStatus, MemberStatus};
 
 pub(super) async fn get_status(client: &Client) -> Result<ClusterStatus, Error> {
     let status: ClusterStatus = client.call("getting cluster status", V1::getCluster).await?;
-    match crate::cli::tailnets::is_hosted(&status) {
+    require_operator(&status).map(|()| status)
+}
+
+/// Fails for a hosted tailnet's status, which has no replicas.
+pub(super) fn require_operator(status: &ClusterStatus) -> Result<(), Error> {
+    match crate::cli::tailnets::is_hosted(status) {
         true => Err(Error::message("only a cluster operator can see the replicas: run \"cluster status\" instead")),
-        false => Ok(status),
+        false => Ok(()),
     }
 }
 

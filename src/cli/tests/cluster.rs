@@ -209,6 +209,50 @@ fn lag_is_unknown_without_a_quorum() {
 }
 
 #[test]
+fn wait_names_the_obstacle_after_its_timeout() {
+    let (healthy, degraded) = (three(true), three(false));
+    let (single, leaderless) =
+        (status(Some(1), 0, vec![member(1, "leader", true)]), status(None, 0, three(true).members));
+    let cases = [
+        (&healthy, "--for healthy", Ok("All replicas are healthy")),
+        (&healthy, "--for caught-up", Ok("Replica 1 has caught up")),
+        (&healthy, "--for safe-to-stop", Ok("Replica 1 can stop")),
+        (&degraded, "--for caught-up", Ok("Replica 1 has caught up")),
+        (&degraded, "--for safe-to-stop --replica 3", Ok("Replica 3 can stop")),
+        (&healthy, "--voters 5", Err("the cluster has 3 of 5 voters")),
+        (&healthy, "--for caught-up --replica 2", Err("replica 2 has not applied log entry 1199 yet")),
+        (&healthy, "--for safe-to-stop --replica 4", Err("replica 4 is not a member")),
+        (&healthy, "--for ready", Err("use healthy, caught-up or safe-to-stop")),
+        (&degraded, "--for healthy", Err("not healthy after 0s: replica 3 is not responding")),
+        (&degraded, "--for safe-to-stop", Err("depends on replica 1, because replica 3 is not responding")),
+        (&single, "--for safe-to-stop", Err("fewer than three voters")),
+        (&leaderless, "--for caught-up", Err("the cluster has no quorum")),
+    ];
+    for (status, flags, expected) in cases {
+        let Output { code, out, err } = call(&format!("cluster wait --timeout 0s {flags}")).at(&serving(status));
+        match expected {
+            Ok(text) => assert!(code == 0 && out.contains(text), "{flags}: {out}{err}"),
+            Err(text) => assert!(code == 1 && err.contains(text), "{flags}: {out}{err}"),
+        }
+    }
+}
+
+#[test]
+fn wait_outlasts_a_starting_server_but_not_a_refusal() {
+    let ready = serde_json::to_string(&ClusterAnswer { status: three(true), ..Default::default() }).unwrap();
+    let requests = std::sync::atomic::AtomicU32::new(0);
+    let starting = Fake::new(move |_| match requests.fetch_add(1, std::sync::atomic::Ordering::Relaxed) {
+        0 | 1 => (503, "{}".into()),
+        _ => (200, ready.clone()),
+    });
+    assert_eq!(call("cluster wait --timeout 1m").at(&starting).out, "All replicas are healthy\n");
+
+    let refusing = Fake::rejecting(403, "not allowed");
+    assert_eq!(call("cluster wait --timeout 1m").at(&refusing).code, 1);
+    assert_eq!(refusing.requests().len(), 1);
+}
+
+#[test]
 fn status_json_matches_api() {
     let json: serde_json::Value =
         serde_json::from_str(&call("cluster status -o json").at(&serving(&three(true))).out).unwrap();

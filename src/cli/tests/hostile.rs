@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 const HOSTILE: &str = "evil\x1b]0;x\x07\x1b[2J\x1b[91m\u{9b}2J\x08\x7f\r\u{202e}\u{2028}.";
 /// The commands that use local files or services, or wait for something to happen.
 const SKIPPED: &str = "setup,join,serve,configtest,check,generate,completion,recorder,recordings list,recordings get,\
-    import,backup,debug,cluster recover,cluster upgrade,tailnets export,tailnets import,nodes update-client,funnel enable";
+    import,backup,debug,cluster recover,cluster wait,cluster upgrade,tailnets export,tailnets import,nodes update-client,funnel enable";
 
 /// Returns a value of a schema, with one item in each list and map.
 fn sample(document: &Value, schema: &Value, depth: usize) -> Value {

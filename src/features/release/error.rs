@@ -28,6 +28,14 @@ pub enum Error {
     NoPackage(String),
     #[error("{0} does not match its signed checksum: download it again")]
     Corrupt(String),
+    #[error(
+        "the replica is not healthy: check that \"quorumscale cluster wait --for caught-up\" succeeds on its machine"
+    )]
+    Unhealthy,
+    #[error("only quorumscale-install.service runs this command: to upgrade, use \"cluster upgrade start\"")]
+    NotRoot,
+    #[error("{name} failed: {reason}")]
+    Program { name: String, reason: String },
     #[error("{name}: {source}")]
     Io { name: String, source: io::Error },
 }

@@ -120,12 +120,7 @@ impl Installer {
 
     /// Returns `None` if the unit has never received a request.
     pub fn status(&self) -> Result<Option<Status>, Error> {
-        let path = self.status_path();
-        match fs::read(&path) {
-            Ok(json) => serde_json::from_slice(&json).map(Some).map_err(|error| Error::at(&path)(error.into())),
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-            Err(error) => Err(Error::at(&path)(error)),
-        }
+        files::read_json(&self.status_path())
     }
 
     pub(crate) fn staged_manifest(&self) -> Result<Manifest, Error> {

@@ -4,7 +4,7 @@ use crate::Error;
 use rustix::fs::{Mode, OFlags};
 use std::fs::{self, File, Permissions};
 use std::io::{self, Read, Write};
-use std::os::unix::fs::PermissionsExt;
+use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
 /// Opens a regular file without following a symbolic link or waiting for a pipe. The file's directory can belong to
@@ -25,6 +25,25 @@ pub fn read_untrusted(path: &Path, limit: u64) -> Result<Vec<u8>, Error> {
     Ok(contents)
 }
 
+/// Fails if another user than this process's can change a file or directory that exists.
+pub fn require_protected(path: &Path) -> Result<(), Error> {
+    match path.metadata() {
+        Ok(it) if it.uid() != rustix::process::geteuid().as_raw() || it.mode() & 0o022 != 0 => {
+            Err(Error::UnprotectedKey(path.into()))
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Reads a file of root's, if it exists.
+pub fn read_json<T: serde::de::DeserializeOwned>(path: &Path) -> Result<Option<T>, Error> {
+    match fs::read(path) {
+        Ok(json) => serde_json::from_slice(&json).map(Some).map_err(|error| Error::at(path)(error.into())),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        Err(error) => Err(Error::at(path)(error)),
+    }
+}
+
 /// Replaces a file with one that everyone who can enter its directory can read.
 pub fn write_json(path: &Path, value: &impl serde::Serialize) -> Result<(), Error> {
     replace(path, |temporary| {
@@ -41,11 +60,10 @@ pub fn replace(path: &Path, create: impl FnOnce(&Path) -> io::Result<()>) -> Res
     temporary.push(".new");
     let temporary = PathBuf::from(temporary);
     remove(&temporary)?;
-    create(&temporary).and_then(|()| fs::rename(&temporary, path)).map_err(Error::at(path))?;
-    sync_parent(path)
-}
-
-pub fn sync_parent(path: &Path) -> Result<(), Error> {
+    let replaced = create(&temporary).and_then(|()| fs::rename(&temporary, path));
+    // Renaming also leaves the temporary name if both are links to the same file.
+    remove(&temporary)?;
+    replaced.map_err(Error::at(path))?;
     let parent = path.parent().unwrap_or(path);
     File::open(parent).and_then(|directory| directory.sync_all()).map_err(Error::at(parent))
 }

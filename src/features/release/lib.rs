@@ -15,8 +15,10 @@ mod files;
 mod manifest;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;
+mod unit;
 
 pub use error::Error;
 pub use exchange::{Action, Installer, Phase, Request, STAGED_PACKAGE, Status};
 pub use manifest::{CHECKSUMS, Keys, MAX_MANIFEST_SIZE, MAX_PACKAGE_SIZE, Manifest, Package, Platform, SIGNATURE};
 pub use semver::Version;
+pub use unit::run_unit;
