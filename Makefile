@@ -17,8 +17,8 @@
 # make audit      checks the dependencies' licenses, sources and advisories; OFFLINE=1 skips the advisories
 # make bench      runs the benchmarks, with NODES="100 300 1000" clients; "tools/bench --help" lists more
 # make deb        builds the Debian package in target/deb
-# make release    builds a release's packages, archives, images and checksums (tools/package/release);
-#                 PGO=1 adds profile-guided optimization
+# make release    builds a release's packages, archives, images and signed checksums (tools/package/release);
+#                 RELEASE_KEY is the minisign key, and PGO=1 adds profile-guided optimization
 
 # The captures are not part of the repository.
 POLICY_CORPUS ?= $(wildcard ../shared/policy-corpus.tar.zst ../shared/policy-corpus-more ../shared/policy-corpus-open)

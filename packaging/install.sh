@@ -1,14 +1,19 @@
 #!/bin/sh
 # Installs or upgrades Quorumscale. Run it as root:
 #
-#   sh install.sh [DIRECTORY | URL]
+#   sh install.sh [--archive] [--key FILE] [DIRECTORY | URL]
 #
 # DIRECTORY or URL is the location of the release files. It defaults to this script's directory, or else to the URL
 # where the release was published. Existing configuration and data are kept. --archive installs the generic Linux
 # archive even on Debian.
+#
+# The release must be signed with a key in /etc/quorumscale/release.pub. The first installation pins the key of this
+# script's publisher there. --key verifies the release with the minisign public keys in FILE, and pins those instead.
 set -eu
 
 published_at=''
+publisher_key=''
+pinned=/etc/quorumscale/release.pub
 
 say() { printf '%s\n' "$*"; }
 
@@ -22,9 +27,13 @@ have() { command -v "$1" >/dev/null 2>&1; }
 main() {
   package=deb
   from=
-  for argument in "$@"; do
+  keys=
+  while [ $# -gt 0 ]; do
+    argument=$1
+    shift
     case $argument in
       --archive) package=archive ;;
+      --key) [ -f "${1:-}" ] || fail "--key ${1:-}: specify a minisign public key file"; keys=$1; shift ;;
       -h | --help) usage ;;
       -*) fail "unknown option $argument: see --help" ;;
       *) [ -z "$from" ] || fail "unexpected argument $argument: specify only one directory or URL"; from=$argument ;;
@@ -45,10 +54,12 @@ main() {
   trap 'rm -rf "$work"' EXIT
   trap 'exit 1' HUP INT TERM
   get SHA256SUMS
+  verify_signature
   case $package in
     deb) pick "quorumscale_[^ ]*_$architecture\.deb" && install_package ;;
     archive) pick "quorumscale-[^ ]*-linux-$architecture\.tar\.gz" && install_archive ;;
   esac
+  pin_keys
   say ""
   say "Installed: $(quorumscale version | head -n 1)."
   if [ -n "$(ls -A /var/lib/quorumscale)" ]; then
@@ -59,7 +70,7 @@ main() {
 }
 
 usage() {
-  say "sh install.sh [--archive] [DIRECTORY | URL]: installs Quorumscale from the files of a release"
+  say "sh install.sh [--archive] [--key FILE] [DIRECTORY | URL]: installs Quorumscale from the files of a signed release"
   exit 0
 }
 
@@ -83,6 +94,53 @@ get() {
     *://*) fail "$from: only https:// URLs are supported. Alternatively, download the files and specify their directory." ;;
     *) [ -f "$from/$1" ] || fail "$1 not found in $from"; cp "$from/$1" "$work/$1" ;;
   esac
+}
+
+# Verifies SHA256SUMS with the keys that root has chosen, and leaves them in $work/keys.
+verify_signature() {
+  [ -n "$keys" ] || [ ! -e "$pinned" ] || keys=$pinned
+  if [ -n "$keys" ]; then
+    cp "$keys" "$work/keys"
+  elif [ -n "$publisher_key" ]; then
+    printf 'untrusted comment: Quorumscale release key\n%s\n' "$publisher_key" >"$work/keys"
+  else
+    fail "this script is not part of a release, so it has no key: specify the publisher's release.pub with --key"
+  fi
+  (get SHA256SUMS.minisig) || fail "the release is not signed. Nothing was installed. For 0.5.0 or earlier, run its own install.sh."
+  have openssl || ! have apt-get || apt-get install -y -q --no-install-recommends openssl || true
+  have openssl || fail "openssl is needed to verify the release's signature: install it, and try again"
+  # shellcheck disable=SC2013 # a key is one word
+  for key in $(grep -v '^untrusted comment:' "$work/keys" | tr -d '\r'); do
+    if is_signed_by "$key" 2>/dev/null; then
+      say "Verified the signature of $comment"
+      return
+    fi
+  done
+  fail "the release was modified, or is not signed with the key in ${keys:-this script}. Nothing was installed. If the publisher has a new key, specify it with --key."
+}
+
+# is_signed_by KEY: verifies both Ed25519 signatures in minisign's file. One covers the checksums' BLAKE2b hash, and the
+# other covers the first one and the trusted comment. Both KEY and the first signature start with a 10-byte header.
+is_signed_by() {
+  signature=$work/SHA256SUMS.minisig
+  comment=$(sed -n '3s/^trusted comment: \(quorumscale [0-9][0-9A-Za-z.+-]*\)$/\1/p' "$signature")
+  # The prefix makes a DER-encoded Ed25519 public key.
+  { printf 'MCowBQYDK2VwAyEA' | base64 -d && printf '%s' "$1" | base64 -d | tail -c +11; } >"$work/key.der"
+  sed -n 2p "$signature" | base64 -d | tail -c +11 >"$work/hash.sig"
+  sed -n 4p "$signature" | base64 -d >"$work/comment.sig"
+  openssl dgst -blake2b512 -binary "$work/SHA256SUMS" >"$work/hash"
+  { cat "$work/hash.sig" && printf '%s' "$comment"; } >"$work/comment"
+  [ -n "$comment" ] || return 1
+  for part in hash comment; do
+    openssl pkeyutl -verify -rawin -pubin -keyform DER -inkey "$work/key.der" -in "$work/$part" -sigfile "$work/$part.sig" >/dev/null || return 1
+  done
+}
+
+pin_keys() {
+  [ "$keys" != "$pinned" ] || return 0
+  install -m 644 "$work/keys" "$pinned.new"
+  mv "$pinned.new" "$pinned"
+  say "Pinned the release key in $pinned"
 }
 
 # pick PATTERN: fetches the release file that matches PATTERN and verifies its checksum.
@@ -134,6 +192,7 @@ install_archive() {
   chmod 700 /var/lib/quorumscale
   if [ -d /run/systemd/system ]; then
     systemctl daemon-reload
+    # The replica waits for its turn if other servers are restarting too.
     systemctl try-restart quorumscale.service
   fi
 }

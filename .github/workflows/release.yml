@@ -1,4 +1,5 @@
 # Publishes a release for a tag such as v0.1.0. The tag must match the version in Cargo.toml.
+# The secret RELEASE_KEY and the variable RELEASE_PUBLIC_KEY are the files from "minisign -G -W".
 name: release
 
 on:
@@ -53,9 +54,14 @@ jobs:
       - name: make release
         env:
           RELEASE_URL: ${{ github.server_url }}/${{ github.repository }}/releases/download/${{ github.ref_name }}
+          SECRET_KEY: ${{ secrets.RELEASE_KEY }}
+          PUBLIC_KEY: ${{ vars.RELEASE_PUBLIC_KEY }}
         run: |
           git config --global --add safe.directory "$PWD"
-          make release PGO=1
+          (umask 077 && printf '%s\n' "${SECRET_KEY:?}" >"$RUNNER_TEMP/release.key")
+          printf '%s\n' "${PUBLIC_KEY:?}" >"$RUNNER_TEMP/release.pub"
+          unset SECRET_KEY
+          RELEASE_KEY=$RUNNER_TEMP/release.key make release PGO=1
       - uses: actions/upload-artifact@v4
         with:
           name: release
