@@ -36,6 +36,9 @@ pub(super) enum Error {
     /// The error has already been printed, so only the exit code needs to be set.
     #[error("")]
     Shown,
+    /// `apply --check` has printed a plan with changes.
+    #[error("")]
+    Drift,
 }
 
 impl Error {
@@ -52,7 +55,7 @@ impl Error {
             Self::Unreachable { cause, .. } => cause.request_id(),
             Self::AllUnreachable { failures, .. } => failures.iter().rev().find_map(|(_, cause)| cause.request_id()),
             Self::NeedsQuorum(error) => error.request_id(),
-            Self::Message(_) | Self::Shown => None,
+            Self::Message(_) | Self::Shown | Self::Drift => None,
         }
     }
 

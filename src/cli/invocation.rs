@@ -10,8 +10,8 @@ use std::ffi::OsString;
 use std::process::ExitCode;
 
 /// Runs one command with this process's arguments, environment and standard streams. `built` is reported by `version`.
-/// `serve` runs the server with the given configuration and returns when it stops. The exit code is 0 on success and 1
-/// on any error.
+/// `serve` runs the server with the given configuration and returns when it stops. The exit code is 0 on success, 1
+/// on any error, and 2 if `apply --check` finds changes.
 pub fn run(args: impl IntoIterator<Item = OsString>, built: Built, serve: Serve) -> ExitCode {
     // Make every file that the server, the commands and their libraries create private to its owner (0600 for files,
     // 0700 for directories).
@@ -44,6 +44,7 @@ pub(super) fn execute(args: Vec<OsString>, terminal: &mut Terminal, environment:
     match result {
         Ok(()) => 0,
         Err(Error::Shown) => 1,
+        Err(Error::Drift) => 2,
         Err(error) => {
             terminal.eprintln(&hints::in_tailnet(&CATALOG, &output::error(format, &error), tailnet.as_deref()));
             1

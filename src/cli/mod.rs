@@ -18,6 +18,7 @@
 mod access;
 mod addresses;
 mod apikeys;
+mod apply;
 mod approvals;
 mod args;
 mod audit;
@@ -216,6 +217,12 @@ enum Command {
     /// Settings are stored in the cluster, override the configuration files, and apply without a restart.
     #[command(visible_alias = "setting")]
     Settings(settings::Group),
+    /// Make the tailnet match a file
+    ///
+    /// Shows a plan with its effect on access, and applies that plan after you confirm it. The file can declare
+    /// settings, the policy, users, DNS records, services, webhooks and credentials. A resource that is missing from the
+    /// file is removed only if this command created it.
+    Apply(apply::Apply),
     /// Manage reserved addresses
     Addresses(addresses::Group),
     /// Host further tailnets on this cluster
@@ -265,7 +272,7 @@ const TASKS: [(&str, &str); 7] = [
     ("Nodes and network", "nodes preauthkeys auth dns services funnel shares connectivity addresses trash"),
     (
         "Security and automation",
-        "apikeys oauth-clients federated-identities id-tokens webhooks lock recordings recorder",
+        "apply apikeys oauth-clients federated-identities id-tokens webhooks lock recordings recorder",
     ),
     ("Servers", "cluster backup settings tailnets serve health"),
     ("Configuration and debugging", "configtest check generate debug"),
@@ -276,6 +283,7 @@ const EXAMPLES: &[&[&str]] = &[
     access::EXAMPLES,
     addresses::EXAMPLES,
     apikeys::EXAMPLES,
+    apply::EXAMPLES,
     audit::EXAMPLES,
     auth::EXAMPLES,
     check::EXAMPLES,
@@ -369,6 +377,7 @@ async fn dispatch_remote(command: Command, context: &mut Context<'_>) -> Result<
         Command::Groups(command) => groups::run(context, command).await,
         Command::Dns(group) => dns::run(context, group).await,
         Command::Settings(group) => settings::run(context, group).await,
+        Command::Apply(args) => apply::run(context, args).await,
         Command::Addresses(group) => addresses::run(context, group).await,
         Command::Tailnets(group) => tailnets::run(context, group).await,
         Command::Shares(group) => shares::run(context, group).await,

@@ -189,7 +189,7 @@ impl File {
 }
 
 /// Formats the access changes, one per line.
-fn access_changes(comparison: &PolicyComparison) -> String {
+pub(super) fn access_changes(comparison: &PolicyComparison) -> String {
     let mut text: String = comparison.changes.iter().map(|change| format!("{}\n", sanitize(&change.text))).collect();
     if comparison.changes.is_empty() && comparison.complete {
         text.push_str("Nobody gains or loses access.\n");

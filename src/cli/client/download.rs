@@ -49,6 +49,7 @@ impl Client {
             body: None,
             idempotency_key: None,
             revision: None,
+            entry: None,
             tailnet,
             timeout: self.timeout,
         };

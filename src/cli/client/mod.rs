@@ -8,6 +8,7 @@ mod connect;
 mod download;
 pub(super) mod error;
 mod paging;
+mod planned;
 mod private_keys;
 mod url;
 
@@ -63,6 +64,8 @@ struct ApiRequest<'a> {
     body: Option<Bytes>,
     idempotency_key: Option<String>,
     revision: Option<&'a HeaderValue>,
+    /// The entry of a tailnet file that the request creates a resource for.
+    entry: Option<&'a HeaderValue>,
     tailnet: Option<&'a HeaderValue>,
     timeout: Duration,
 }
@@ -148,26 +151,39 @@ impl Client {
 
     /// Returns a successful response.
     async fn request(&self, action: &'static str, route: Route, body: Option<Bytes>) -> Result<Response, Error> {
-        let (method, path) = (route.method(), &route.uri());
+        self.perform(self.prepare(action, route.method(), &route.uri(), body)).await
+    }
+
+    fn prepare<'a>(
+        &'a self,
+        action: &'static str,
+        method: Method,
+        path: &'a str,
+        body: Option<Bytes>,
+    ) -> ApiRequest<'a> {
         let is_write = method != Method::GET;
         let idempotency_key = is_write.then(|| hex::encode(rand::random::<[u8; 16]>()));
-        let api_request = ApiRequest {
+        ApiRequest {
             action,
             method,
             path,
             body,
             idempotency_key,
             revision: self.revision.as_ref(),
+            entry: None,
             tailnet: self.tailnet.as_ref(),
             timeout: self.timeout,
-        };
+        }
+    }
+
+    async fn perform(&self, api_request: ApiRequest<'_>) -> Result<Response, Error> {
         let reply = match &self.target {
             Target::Socket(socket) => self.send_to_socket(socket, &api_request).await?,
             Target::Servers { urls, authorization } => self.send_to_servers(urls, authorization, &api_request).await?,
         };
         if !reply.status.is_success() {
             let response = ErrorResponse::new(&reply);
-            return Err(match path.starts_with(V2::ROOT) {
+            return Err(match api_request.path.starts_with(V2::ROOT) {
                 true => Error::Tailscale { status: reply.status.as_u16(), response },
                 false => Error::Api(response),
             });
@@ -258,6 +274,9 @@ impl ApiRequest<'_> {
         }
         if let Some(revision) = self.revision {
             request = request.header(quorumscale_api::IF_REVISION, revision);
+        }
+        if let Some(entry) = self.entry {
+            request = request.header(quorumscale_api::ENTRY, entry);
         }
         if let Some(tailnet) = self.tailnet {
             request = request.header(quorumscale_api::gateway::HEADER, tailnet);

@@ -28,6 +28,7 @@
 //! | [`tailnets`], [`usage`], [`shares`] | hosted tailnets, what they use, and the nodes that tailnets share |
 //! | `cluster` | health, membership, invitations, upgrades and backups |
 //! | [`trash`], `impact`, [`stranded`] | undoing deletions, previewing them, and the aftermath of a restore |
+//! | [`apply`] | the plan that makes the tailnet match a file, and the export of that file |
 //! | `audit` | the audit log |
 //! | `console` | console sessions and sign-in |
 //! | `v2` | Tailscale's API |
@@ -50,6 +51,7 @@
 #![forbid(unsafe_code)]
 #![cfg_attr(not(test), deny(clippy::disallowed_methods))]
 
+pub mod apply;
 mod audit;
 mod auth;
 mod cluster;
@@ -106,6 +108,7 @@ use openapi::Version;
 pub use quorumscale_admin::auth::OutageSessions;
 use quorumscale_admin::auth::Permission;
 pub use quorumscale_admin::{Options, PolicyMode};
+pub use rest::entry::ENTRY;
 use rest::operation::{Permitted, Reach, group, within};
 pub use rest::request::{SocketUser, parse_timestamp};
 pub use rest::revision::{IF_REVISION, REVISION};
@@ -172,6 +175,7 @@ pub fn operations() -> Permitted {
         group(shares::operations(), ReadShares, ManageShares),
         group(trash::operations(), ReadTailnet, ManageTrash),
         admin(impact::operations()),
+        admin(apply::operations()),
         admin(stranded::operations()),
         admin(within(Reach::Operator, import::operations())),
         admin(nodes::pending::operations()),

@@ -168,6 +168,13 @@ fn check_settings(
     principal: &Principal,
     settings: &OauthSettings,
 ) -> Result<(), OperationError> {
+    check_complete(settings)?;
+    settings.scopes.iter().try_for_each(|scope| principal.check_scope_grant(scope))?;
+    principal.check_tag_assignment(&options.policies.in_force(view), &settings.tags)
+}
+
+/// Checks the rules for settings that apply to every caller.
+pub fn check_complete(settings: &OauthSettings) -> Result<(), OperationError> {
     let OauthSettings { scopes, tags, description } = settings;
     check_description(description)?;
     if scopes.is_empty() {
@@ -177,8 +184,7 @@ fn check_settings(
         let error = OperationError::bad_request("tags are required when scopes include devices:core or auth_keys");
         return Err(error.because("add the tag that new nodes should get"));
     }
-    scopes.iter().try_for_each(|scope| principal.check_scope_grant(scope))?;
-    principal.check_tag_assignment(&options.policies.in_force(view), tags)
+    Ok(())
 }
 
 /// Rejects tags that the policy doesn't define, because a workload would only fail later, when it tries to join.
@@ -196,7 +202,7 @@ fn check_defined<'t>(
     }
 }
 
-fn check_trust(outbound: &Outbound, trust: &TrustRules) -> Result<(), OperationError> {
+pub fn check_trust(outbound: &Outbound, trust: &TrustRules) -> Result<(), OperationError> {
     let TrustRules { issuer, subject, audience, claims } = trust;
     check_issuer(outbound, issuer)?;
     check_text("subject", subject)?;

@@ -218,6 +218,11 @@ impl TailnetSettings {
         self.plan(view, changes).map(drop)
     }
 
+    /// Returns the command that makes the changes, unless the cluster already has these values.
+    pub fn command(&self, view: &State, changes: &Changes) -> Result<Option<Command>, ChangeError> {
+        Ok(self.plan(view, changes)?.edit.map(|edit| Command::EditSettings { edit }))
+    }
+
     /// Returns the configuration that changes would result in.
     pub fn config_after(&self, view: &State, changes: &Changes) -> Result<Config, ChangeError> {
         self.plan(view, changes).map(|plan| plan.after.config)

@@ -45,6 +45,7 @@ pub mod joining;
 mod lock;
 mod log_stream;
 mod login;
+pub mod managed;
 mod migrate;
 mod node;
 mod ordered;

@@ -6,7 +6,7 @@
 use crate::apply::Transaction;
 #[allow(clippy::disallowed_types, reason = "deleted tailnets are in the default tailnet's trash")]
 use crate::tailnets::AcrossTailnets;
-use crate::{Conflict, NodeId, Outcome, SecretHash, State, funnel_domains};
+use crate::{Conflict, NodeId, Outcome, SecretHash, State, UserId, funnel_domains};
 use serde::{Deserialize, Serialize};
 
 /// A resource that callers read, change and write back.
@@ -23,6 +23,9 @@ pub enum Resource {
     LogStream,
     FunnelDomains,
     Trash,
+    /// A user's name and role, and whether an admin disabled them.
+    User(UserId),
+    DnsRecords,
 }
 
 /// The revision that the author of a write read.
@@ -50,6 +53,8 @@ impl Resource {
             },
             Self::LogStream => state.log_stream().map(|stream| digest(&stream.config)),
             Self::FunnelDomains => Some(digest(&Vec::from_iter(funnel_domains::all(state)))),
+            Self::User(id) => state.user(*id).map(|user| digest(&(&user.name, user.access.role, user.suspended))),
+            Self::DnsRecords => Some(digest(&state.dns().records)),
             Self::Trash => {
                 let items: Vec<_> = state.tables.trash.iter().map(|(key, item)| (*key, item.deleted)).collect();
                 let tailnets: Vec<_> =
@@ -72,6 +77,8 @@ impl Resource {
             Self::LogStream => "the log stream".into(),
             Self::FunnelDomains => "the Funnel domains".into(),
             Self::Trash => "the trash".into(),
+            Self::User(id) => format!("user {id}"),
+            Self::DnsRecords => "the DNS records".into(),
         })
     }
 }

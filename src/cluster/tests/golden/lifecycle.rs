@@ -35,7 +35,8 @@ fn history() -> Vec<State> {
     states
 }
 
-/// Adds the rows of an import from Headscale, a retired tag, an upgrade's pending work and 0.5.0's key owners.
+/// Adds the rows of an import from Headscale, a retired tag, a mark of `apply`, an upgrade's pending work and 0.5.0's
+/// key owners.
 fn with_rare_rows(state: &State) -> State {
     let fingerprint = quorumscale_state::SecretHash::of("database");
     let import =
@@ -45,6 +46,7 @@ fn with_rare_rows(state: &State) -> State {
         ("imports", Vec::new(), import),
         ("forwarding_notice", Vec::new(), serde_json::json!(state.clock())),
         ("retired_tags", b"tag:old".into(), 1.into()),
+        ("managed", b"setting:node.expiry".into(), "node.expiry".into()),
         ("pending_links", Vec::new(), Value::Null),
         ("handover", Vec::new(), i64::MAX.into()),
         ("api_key_owners", state.api_keys().next().unwrap().id.0.to_be_bytes().into(), user.clone()),

@@ -13,12 +13,12 @@ use quorumscale_admin::error::OperationError;
 use quorumscale_admin::formats;
 use quorumscale_admin::policy::validation::{refused, text, validate};
 use quorumscale_admin::policy::workers::READS;
-use quorumscale_policy::PolicyError;
-use quorumscale_policy::comparison::{self, AccessChange};
+use quorumscale_policy::comparison::{self, AccessChange, Comparison};
 use quorumscale_policy::explain::{
     AllowedSources, ExplainError, Explanation, PreviewMatch, PreviewSubject, Question, Trials, allowed_sources,
     explain_within, group_members, preview, trials_within,
 };
+use quorumscale_policy::{Diagnostic, PolicyError};
 use quorumscale_state::State as View;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -131,6 +131,10 @@ async fn compare(
         Ok::<_, PolicyError>((found, warnings))
     });
     let (found, warnings) = compared.await?.map_err(|error| refused("comparing policies", &error))?;
+    Ok(Json(render_comparison(found, warnings)))
+}
+
+pub(crate) fn render_comparison(found: Comparison, warnings: Vec<Diagnostic>) -> types::PolicyComparison {
     let change = |change: AccessChange| types::AccessChange {
         change: if change.is_loss { "lost" } else { "gained" }.into(),
         sources: change.sources,
@@ -140,14 +144,14 @@ async fn compare(
         destination_machines: change.destination_machines,
         text: change.text,
     };
-    Ok(Json(types::PolicyComparison {
+    types::PolicyComparison {
         changes: found.changes.into_iter().map(change).collect(),
         more: found.more,
         losing_machines: found.losing_machines,
         gaining_machines: found.gaining_machines,
         complete: found.is_complete,
         warnings,
-    }))
+    }
 }
 
 #[derive(Deserialize, JsonSchema)]

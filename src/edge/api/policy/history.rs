@@ -144,7 +144,12 @@ fn changed_lines(old: &str, new: &str) -> (usize, usize) {
 
 /// Returns a unified diff, which is empty if the policies are identical.
 fn unified(old: &PolicyText, new: &PolicyText) -> String {
-    let diff = similar::TextDiff::configure().timeout(DIFF_TIMEOUT).diff_lines(&*old.text, &*new.text);
     let (from, to) = (format!("version {}", old.version), format!("version {}", new.version));
-    diff.unified_diff().header(&from, &to).to_string()
+    unified_diff([&old.text, &new.text], [&from, &to])
+}
+
+/// Returns the unified diff of two texts with these names.
+pub(crate) fn unified_diff([old, new]: [&str; 2], [from, to]: [&str; 2]) -> String {
+    let diff = similar::TextDiff::configure().timeout(DIFF_TIMEOUT).diff_lines(old, new);
+    diff.unified_diff().header(from, to).to_string()
 }

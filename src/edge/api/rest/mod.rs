@@ -2,6 +2,7 @@
 
 pub mod body;
 pub mod bounds;
+pub mod entry;
 pub mod json;
 pub mod operation;
 pub mod problem;

@@ -9,7 +9,7 @@ use crate::auth::request_limits;
 use crate::openapi::{Describe, Draft};
 use crate::rest::json::Json;
 use crate::rest::problem::ApiError;
-use crate::rest::{retry, revision};
+use crate::rest::{entry, retry, revision};
 use axum::extract::{Extension, FromRequest, FromRequestParts, Request};
 use axum::http::Method;
 use axum::http::request::Parts;
@@ -212,6 +212,7 @@ impl Operation {
             reach.check(&options).map_err(ApiError)?;
             let ((mut parts, body), mut tailnet) = (request.into_parts(), Tailnet(options));
             let read = revision::prepare(id, &mut parts, &mut tailnet).await?;
+            entry::prepare(&parts, &mut tailnet).map_err(ApiError)?;
             let for_retries = Tailnet(tailnet.0.clone());
             let run: retry::Handler = Box::new(move |parts, body| {
                 let response = handler(Box::new(Call { parts, body, tailnet }));

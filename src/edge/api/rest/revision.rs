@@ -12,7 +12,7 @@ use axum::http::{HeaderValue, Method};
 use quorumscale_admin::error::OperationError;
 use quorumscale_cluster::WriteContext;
 use quorumscale_state::revision::{Resource, Seen};
-use quorumscale_state::{Caller, NodeId, Refused, ServiceName};
+use quorumscale_state::{Caller, NodeId, Refused, ServiceName, UserId};
 
 /// The response header with the revision that was read.
 pub const REVISION: &str = "x-quorumscale-revision";
@@ -21,7 +21,7 @@ pub const IF_REVISION: &str = "x-quorumscale-if-revision";
 
 const MAX_LENGTH: usize = 64;
 
-/// Returns the resource that an operation reads or replaces. `id` is the last parameter of the path.
+/// Returns the resource that an operation reads or replaces. `id` is the parameter of the path that selects it.
 fn resource(operation: &str, id: &str) -> Option<Resource> {
     // The handler reports an invalid ID.
     let number = id.parse().unwrap_or(0);
@@ -29,12 +29,14 @@ fn resource(operation: &str, id: &str) -> Option<Resource> {
         "getPolicy" | "setPolicy" | "rollBackPolicy" => Resource::Policy,
         "listSettings" | "changeSettings" => Resource::Settings,
         "getNode" | "setTags" | "setApprovedRoutes" => Resource::Node(NodeId(number)),
-        "getService" | "updateService" => {
+        "renameUser" | "setUserRole" | "disableUser" | "enableUser" | "deleteUser" => Resource::User(UserId(number)),
+        "addDnsRecord" | "removeDnsRecords" => Resource::DnsRecords,
+        "getService" | "updateService" | "deleteService" => {
             let prefix = ServiceName::PREFIX;
             Resource::Service(format!("{prefix}{}", id.strip_prefix(prefix).unwrap_or(id)))
         }
-        "getWebhook" | "updateWebhook" => Resource::Webhook(number),
-        "getKey" | "updateKey" => Resource::Client(id.into()),
+        "getWebhook" | "updateWebhook" | "deleteWebhook" => Resource::Webhook(number),
+        "getKey" | "updateKey" | "deleteKey" => Resource::Client(id.into()),
         "getLogStreamingConfiguration" | "setLogStreamingConfiguration" => Resource::LogStream,
         "listFunnelDomains" | "setFunnelDomain" => Resource::FunnelDomains,
         "listTrash" | "purgeTrash" | "emptyTrash" => Resource::Trash,
@@ -49,7 +51,8 @@ pub(crate) async fn prepare(
     tailnet: &mut Tailnet,
 ) -> Result<Option<HeaderValue>, ApiError> {
     let parameters = RawPathParams::from_request_parts(parts, &()).await.ok();
-    let id = parameters.as_ref().and_then(|all| all.iter().last()).map_or("", |(_, value)| value);
+    let selector = parameters.as_ref().and_then(|all| all.iter().filter(|(name, _)| *name != "newName").last());
+    let id = selector.map_or("", |(_, value)| value);
     let resource = resource(operation, id);
     if parts.method == Method::GET || parts.method == Method::HEAD {
         let Some(resource) = resource else { return Ok(None) };

@@ -85,7 +85,7 @@ struct Filter {
 
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase")]
-struct Fields {
+pub(crate) struct Fields {
     /// The name, with or without `svc:`. In an update, a different name renames the service.
     #[schemars(with = "formats::ServiceNameOrLabel")]
     name: Option<String>,
@@ -114,7 +114,7 @@ struct NewService {
 
 impl Fields {
     /// Returns the definition that results from applying these fields to `spec`.
-    fn applied_to(&self, mut spec: ServiceSpec) -> Result<Definition, OperationError> {
+    pub(crate) fn applied_to(&self, mut spec: ServiceSpec) -> Result<Definition, OperationError> {
         if let Some(ports) = &self.ports {
             spec.ports = parse_ports(ports)?;
         }
@@ -134,7 +134,7 @@ impl Fields {
 }
 
 /// Parses a service's name. The prefix is optional.
-fn parse_name(text: &str) -> Result<ServiceName, OperationError> {
+pub(crate) fn parse_name(text: &str) -> Result<ServiceName, OperationError> {
     let prefix = if text.starts_with(ServiceName::PREFIX) { "" } else { ServiceName::PREFIX };
     format!("{prefix}{text}").parse().map_err(invalid)
 }

@@ -121,13 +121,7 @@ async fn create(
     Body(request): Body<NewWebhook>,
 ) -> Result<Json<Webhook>, OperationError> {
     let NewWebhook { endpoint_url, provider_type, subscriptions } = request;
-    let provider_type = if provider_type == "generic" { "" } else { &provider_type };
-    let provider =
-        WebhookProvider::ALL.into_iter().find(|provider| provider.name() == provider_type).ok_or_else(|| {
-            OperationError::bad_request(format!(
-                "unknown provider type {provider_type:?}: use slack, mattermost, googlechat or discord, or omit it"
-            ))
-        })?;
+    let provider = parse_provider(&provider_type)?;
     let subscriptions = parse_subscriptions(subscriptions)?;
     let record = webhooks::create(&options, &principal, ctx, &endpoint_url, provider, subscriptions).await?;
     render_with_secret(&options, &principal, &record).map(Json)
@@ -202,8 +196,17 @@ fn render_with_secret(options: &Options, principal: &Principal, record: &Record)
     Ok(Webhook { secret: Some(String::clone(&secrets::signing_secret(&options.cluster, record))), ..webhook })
 }
 
+pub fn parse_provider(name: &str) -> Result<WebhookProvider, OperationError> {
+    let name = if name == "generic" { "" } else { name };
+    WebhookProvider::ALL.into_iter().find(|provider| provider.name() == name).ok_or_else(|| {
+        OperationError::bad_request(format!(
+            "unknown provider type {name:?}: use slack, mattermost, googlechat or discord, or omit it"
+        ))
+    })
+}
+
 /// Validates subscriptions and removes duplicates.
-fn parse_subscriptions(names: Vec<String>) -> Result<Vec<WebhookSubscription>, OperationError> {
+pub fn parse_subscriptions(names: Vec<String>) -> Result<Vec<WebhookSubscription>, OperationError> {
     let mut subscriptions = Vec::new();
     for name in names {
         let subscription = WebhookSubscription::try_from(name);

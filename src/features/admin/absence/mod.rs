@@ -10,6 +10,7 @@ use quorumscale_config::{LiveConfig, key};
 use quorumscale_state::{AlertKind, trash};
 use selection::Selection;
 pub(crate) use selection::resolve_names;
+pub use selection::with_ids;
 use std::time::Duration;
 use tokio::time::Instant;
 

@@ -98,10 +98,13 @@ impl Selection {
 
     /// Fails if a name is unknown. A tag is known if the policy defines it or a node has it.
     pub fn checked(self, options: &Options, view: &View) -> Result<Self, OperationError> {
-        let policy = options.policies.in_force(view);
+        self.checked_with(view, &|tag| options.policies.in_force(view).defines_tag(tag))
+    }
+
+    fn checked_with(self, view: &View, is_defined: &dyn Fn(&Tag) -> bool) -> Result<Self, OperationError> {
         let is_used =
             |tag: &Tag| view.nodes().any(|node| matches!(&node.owner, Owner::Tags(tags) if tags.contains(tag)));
-        let tag = self.tags.iter().find(|tag| !policy.defines_tag(tag) && !is_used(tag));
+        let tag = self.tags.iter().find(|tag| !is_defined(tag) && !is_used(tag));
         let problem = self
             .problem
             .clone()
@@ -112,26 +115,39 @@ impl Selection {
 
 /// Adds the IDs to the names in new settings, and refuses names that don't exist.
 pub(crate) async fn resolve_names(options: &Options, changes: &Changes) -> Result<Changes, OperationError> {
-    let [nodes, owners, emails] = [NODES, OWNERS, key::NODE_OFFLINE_ALERTS_EMAILS.name()].map(|key| {
-        changes.value(key).and_then(|it| serde_json::from_value::<Vec<String>>(it.clone()).ok()).unwrap_or_default()
-    });
-    if let Some(text) = emails.iter().find(|text| !quorumscale_accounts::mail::is_address(text)) {
-        return Err(OperationError::conflict(format!(
-            "{text:?} is not an email address: separate addresses with commas"
-        )));
-    }
-    if nodes.is_empty() && owners.is_empty() {
+    check_emails(changes)?;
+    if [NODES, OWNERS].into_iter().all(|key| list(changes, key).is_empty()) {
         return Ok(changes.clone());
     }
     let view = options.cluster.linearizable().await?;
     options.settings.validate(&view, changes).map_err(crate::settings::refusal)?;
+    with_ids(&view, changes, &|tag| options.policies.in_force(&view).defines_tag(tag))
+}
+
+/// Like `resolve_names`, for the names in `view` and the tags that `is_defined` accepts.
+pub fn with_ids(view: &View, changes: &Changes, is_defined: &dyn Fn(&Tag) -> bool) -> Result<Changes, OperationError> {
+    check_emails(changes)?;
+    let (nodes, owners) = (list(changes, NODES), list(changes, OWNERS));
     let mut changes = changes.clone();
-    for (key, selection) in
-        [(NODES, Selection::of_nodes(&view, &nodes)), (OWNERS, Selection::of_owners(&view, &owners))]
+    for (key, selection) in [(NODES, Selection::of_nodes(view, &nodes)), (OWNERS, Selection::of_owners(view, &owners))]
     {
-        changes.replace_list(key, selection.checked(options, &view)?.entries(&view));
+        changes.replace_list(key, selection.checked_with(view, is_defined)?.entries(view));
     }
     Ok(changes)
+}
+
+fn list(changes: &Changes, key: &str) -> Vec<String> {
+    changes.value(key).and_then(|it| serde_json::from_value(it.clone()).ok()).unwrap_or_default()
+}
+
+fn check_emails(changes: &Changes) -> Result<(), OperationError> {
+    let emails = list(changes, key::NODE_OFFLINE_ALERTS_EMAILS.name());
+    match emails.iter().find(|text| !quorumscale_accounts::mail::is_address(text)) {
+        Some(text) => {
+            Err(OperationError::conflict(format!("{text:?} is not an email address: separate addresses with commas")))
+        }
+        None => Ok(()),
+    }
 }
 
 #[cfg(test)]

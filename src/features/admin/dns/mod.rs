@@ -22,9 +22,17 @@ pub async fn add_record(
     options: &Options,
     ctx: WriteContext,
     zone: &str,
-    DnsRecord { name, data, public }: DnsRecord,
+    record: DnsRecord,
     any_domain: bool,
 ) -> Result<DnsRecord, OperationError> {
+    let record = checked_record(zone, record, any_domain)?;
+    edit(options, ctx, "adding the record", DnsEdit::AddRecord(record.clone())).await?;
+    Ok(record)
+}
+
+/// Returns a record as [`add_record`] stores it.
+pub fn checked_record(zone: &str, record: DnsRecord, any_domain: bool) -> Result<DnsRecord, OperationError> {
+    let DnsRecord { name, data, public } = record;
     // Clients cannot resolve TXT records locally, so the name servers have to serve them.
     let public = public || matches!(data, RecordData::Txt(_));
     if name.within(zone).is_none() && !any_domain && !public {
@@ -33,9 +41,7 @@ pub async fn add_record(
              clients"
         )));
     }
-    let record = DnsRecord { name, data, public };
-    edit(options, ctx, "adding the record", DnsEdit::AddRecord(record.clone())).await?;
-    Ok(record)
+    Ok(DnsRecord { name, data, public })
 }
 
 pub async fn remove_records(

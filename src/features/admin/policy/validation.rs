@@ -16,7 +16,7 @@ pub fn refused(action: impl Into<String>, error: &PolicyError) -> OperationError
 
 /// Validates a policy against the current state. Rejects an empty policy, which would open the whole tailnet and
 /// usually comes from a failed script.
-fn diagnosis(view: &View, text: &str, requestable: &[String], budget: &Budget) -> Diagnosis {
+pub fn diagnosis(view: &View, text: &str, requestable: &[String], budget: &Budget) -> Diagnosis {
     let mut diagnosis = Policy::diagnose(text, view, budget);
     if let Ok(policy) = &diagnosis.policy {
         let undefined = requestable.iter().filter(|group| !policy.defines_group(group)).map(|group| {

@@ -41,7 +41,7 @@ impl Features {
         funnel_domains::reconcile(txn);
         setting_references::reconcile(txn);
         joining::stale_maps::reconcile(txn, cause.command);
-        Ok(())
+        crate::managed::reconcile(txn)
     }
 
     /// Returns the earliest time at which [`Self::expire`] has work.

@@ -57,6 +57,15 @@ impl State {
         txn.finish(outcome).0
     }
 
+    /// Runs an admin's command on a copy of the state that is never stored, to find out what it would do.
+    pub fn rehearse(&mut self, caller: &crate::Caller, command: &Command) -> Outcome {
+        let (index, time, format) = (self.index() + 1, self.clock(), self.command_format());
+        let mut txn = Transaction::begin(self, index, time, format);
+        (txn.rank, txn.caller) = (Rank::Admin, caller.clone());
+        let outcome = txn.attempt(|txn| run_with_effects(txn, None, time, command));
+        txn.finish(outcome).0.outcome
+    }
+
     pub fn last_skipped(&self) -> Option<u64> {
         self.audit().filter(|entry| entry.action == SKIPPED).map(|entry| entry.id).max()
     }

@@ -132,6 +132,7 @@ enum Wrapper<Inner, Edit> {
     WithProviders { providers: Vec<people::addresses::Provider>, command: Inner },
     WithValues { values: AuditValues, command: Inner },
     IfUnchanged { seen: Seen, command: Inner },
+    ForEntry { entry: crate::managed::Entry, command: Inner },
     Edit { credential: Option<Credential>, edit: Edit },
 }
 
@@ -154,7 +155,7 @@ enum Local<'a> {
 
 impl Serialize for Envelope {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let Caller { credential, operator, owns_tags_at, providers, values, seen } = self.caller.clone();
+        let Caller { credential, operator, owns_tags_at, providers, values, seen, entry } = self.caller.clone();
         let command = &self.command;
         let local = match (command.form(), credential, owns_tags_at) {
             (Form::Bare, None, None) => Local::Core(command),
@@ -176,6 +177,10 @@ impl Serialize for Envelope {
         let local = match seen {
             None => local,
             Some(seen) => Local::Nested(Wrapper::IfUnchanged { seen, command: local }.into()),
+        };
+        let local = match entry {
+            None => local,
+            Some(entry) => Local::Nested(Wrapper::ForEntry { entry, command: local }.into()),
         };
         let command = match local {
             _ if self.tailnet.is_default() => return local.serialize(serializer),
@@ -228,6 +233,9 @@ impl<'de> Visitor<'de> for ByName {
             }
             Wrapper::IfUnchanged { seen, command } => {
                 Envelope { caller: Caller { seen: Some(seen), ..command.caller }, ..command }
+            }
+            Wrapper::ForEntry { entry, command } => {
+                Envelope { caller: Caller { entry: Some(entry), ..command.caller }, ..command }
             }
             Wrapper::Edit { credential, edit } => {
                 Envelope { caller: Caller { credential, ..Caller::default() }, ..edit.into() }

@@ -28,6 +28,8 @@ pub struct Caller {
     pub values: AuditValues,
     /// The revision that the caller read, for a conditional write.
     pub seen: Option<Seen>,
+    /// The entry of a tailnet file, if `apply` creates a resource for it.
+    pub entry: Option<crate::managed::Entry>,
 }
 
 /// The access of a cluster operator, who is an admin of the default tailnet.

@@ -30,7 +30,7 @@ use super::{
     WebhookQueues, Webhooks, Withdrawals,
 };
 use super::{AllowListTable, Confirmations, CopyStatusTable, GenerationTable, UpgradeTable};
-use super::{LoginNames, PolicyNames};
+use super::{LoginNames, Managed, PolicyNames};
 use crate::{
     ApiKeyId, AuditTarget as Target, AuthKeyId, ConsoleSessionKind, NodeId, Owner, UserId, audit, funnel_domains,
     people, policy_names, setting_references, sharing, trash,
@@ -114,6 +114,7 @@ declare! {
         refers(Parent::User, Stays, |_, it| it.users()),
         on_merge(policy_names::follow::follow_merge),
     ];
+    Managed: Counted, Portable, unaudited(), [];
     RetiredTags: Counted, Portable, unaudited(), [];
     DnsTable: Counted, Portable, audited(|()| Target::Settings, |(), it| audit::fields::nameservers(it)), [];
     DnsRecords: Counted, Portable, audited(|_| Target::Dns, |_, it| json!({it.name.to_string(): it.data})), [];

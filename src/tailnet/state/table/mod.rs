@@ -318,6 +318,7 @@ tables! {
     142 CopyStatusTable copy_status: Single<(), restoration::CopyStatus>, index::none, write_set::none;
     143 GenerationTable generation: Single<(), crate::generation::GenerationRecord>, index::none, write_set::none;
     150 UpgradeTable upgrade: Single<(), crate::upgrade::Upgrade>, index::none, write_set::none;
+    160 Managed managed: ByKey<String, String>, index::none, write_set::none;
 }
 
 pub(crate) fn row<T: Table>(key: impl Borrow<T::Key>, record: &T::Record) -> Row {

@@ -22,6 +22,7 @@ const V1: &Rules = &[
         listGroups \
         getHttps \
         listAccessRequests listOrphans listUserAssets listScimConnections \
+        exportTailnetFile planTailnetFile \
         listTrash previewImpact listStrandedClients listTailnets getTailnetUsage listShares \
         listChanges health listInvitations getCluster listClusterEvents getClusterActivity getNetwork \
         getDebugBundle getUpgrade \

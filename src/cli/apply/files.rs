@@ -1,0 +1,144 @@
+//! Reads a tailnet file and the files that it names, and saves the secrets that the server generates.
+
+use crate::cli::error::Error;
+use crate::cli::go_format;
+use crate::cli::input::read_text;
+use quorumscale_api::apply::types::{FILE_SUFFIX, SECRET_OUTPUT};
+use quorumscale_util::text_file;
+use serde_json::{Value, json};
+use std::collections::{BTreeMap, BTreeSet};
+use std::io::{ErrorKind, Write};
+use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
+use std::path::{Path, PathBuf};
+
+/// The beginnings of the secrets that the server generates. No other content is overwritten.
+const GENERATED: [&str; 2] = ["hskey-webhook-", quorumscale_admin::auth::CLIENT_PREFIX];
+
+pub(super) struct Input {
+    path: PathBuf,
+    document: String,
+    /// The contents of the files, by the path in the document.
+    files: BTreeMap<String, String>,
+    /// The paths in the document that receive secrets.
+    outputs: BTreeSet<String>,
+}
+
+/// A file that receives a secret.
+pub(super) struct SecretOutput(PathBuf);
+
+impl Input {
+    pub fn read(path: &Path) -> Result<Self, Error> {
+        let document = read_text(path)?;
+        let options = serde_saphyr::options! { strict_booleans: true, with_snippet: false, emit_comments: false };
+        // The server reports a syntax error.
+        let tree: Value = serde_saphyr::from_str_with_options(&document, options).unwrap_or_default();
+        let mut input = Self { path: path.into(), document, files: BTreeMap::new(), outputs: BTreeSet::new() };
+        let (mut references, mut errors) = (Vec::new(), Vec::new());
+        find_references(&tree, &mut references);
+        for (key, name) in references {
+            if let Err(reason) = input.add(key, name) {
+                let line = input.document.lines().position(|line| line.contains(key) && line.contains(name));
+                errors.push(input.locate(line.map_or(0, |index| index as u64 + 1), &format!("{key}: {reason}")));
+            }
+        }
+        if errors.is_empty() { Ok(input) } else { Err(Error::message(errors.join("\n"))) }
+    }
+
+    fn add(&mut self, key: &str, name: &str) -> Result<(), String> {
+        let path = self.resolve(name);
+        if key != SECRET_OUTPUT {
+            let text = text_file::read(&path).map_err(|error| {
+                format!("{}. A relative path starts at the tailnet file", go_format::open_error(&path, &error))
+            })?;
+            self.files.insert(name.into(), text);
+        } else if !self.outputs.insert(name.into()) {
+            return Err(format!("{name} already receives another secret: choose a different file"));
+        } else if path.metadata().is_ok_and(|file| file.is_file() && file.len() == 0) {
+            self.files.insert(name.into(), String::new());
+        }
+        Ok(())
+    }
+
+    fn resolve(&self, name: &str) -> PathBuf {
+        self.path.parent().unwrap_or(Path::new("")).join(name)
+    }
+
+    /// Returns the body of the request for a plan.
+    pub fn body(&self) -> Value {
+        json!({ "document": self.document, "files": self.files })
+    }
+
+    /// Adds the file's name and a line, unless it is 0, to a message.
+    pub fn locate(&self, line: u64, message: &str) -> String {
+        match line {
+            0 => format!("{}: {message}", self.path.display()),
+            line => format!("{}:{line}: {message}", self.path.display()),
+        }
+    }
+
+    /// Returns the file for a secret. The server cannot choose one that the document doesn't name.
+    pub fn output(&self, name: &str) -> Result<SecretOutput, Error> {
+        match self.outputs.contains(name) {
+            true => Ok(SecretOutput(self.resolve(name))),
+            false => Err(Error::message(format!("{name:?} is not a {SECRET_OUTPUT} of the file: put it in quotes"))),
+        }
+    }
+}
+
+/// Collects the keys that name a file, with their values.
+fn find_references<'t>(tree: &'t Value, found: &mut Vec<(&'t str, &'t str)>) {
+    tree.as_array().into_iter().flatten().for_each(|item| find_references(item, found));
+    // The names of a token's claims are not keys of the format.
+    for (key, value) in tree.as_object().into_iter().flatten().filter(|(key, _)| *key != "claims") {
+        match value.as_str() {
+            Some(name) if key.ends_with(FILE_SUFFIX) => found.push((key.as_str(), name)),
+            _ => find_references(value, found),
+        }
+    }
+}
+
+impl SecretOutput {
+    /// Checks that the file can be written without losing anything but an earlier secret. Returns its content.
+    pub fn check(&self) -> Result<Option<String>, Error> {
+        let content = match text_file::read(&self.0) {
+            Ok(text) if text.is_empty() || GENERATED.iter().any(|start| text.starts_with(start)) => Some(text),
+            Ok(_) => return Err(self.error("it has other content")),
+            Err(error) if error.kind() == ErrorKind::NotFound => None,
+            Err(error) => return Err(self.error(error)),
+        };
+        let directory = self.0.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
+        let target = if content.is_some() { self.0.as_path() } else { directory };
+        rustix::fs::access(target, rustix::fs::Access::WRITE_OK).map_err(|error| self.error(error))?;
+        Ok(content)
+    }
+
+    pub fn write(&self, text: &str) -> Result<(), Error> {
+        let write = || {
+            let mut file =
+                std::fs::File::options().write(true).create(true).truncate(true).mode(0o600).open(&self.0)?;
+            // An empty file that an admin created can be readable by everyone.
+            let mode = file.metadata()?.permissions().mode();
+            if mode & 0o007 != 0 {
+                file.set_permissions(std::fs::Permissions::from_mode(0o600))?;
+            }
+            file.write_all(text.as_bytes())?;
+            file.sync_all()
+        };
+        write().map_err(|error| self.error(error))
+    }
+
+    /// Puts back the result of [`Self::check`].
+    pub fn restore(&self, content: Option<String>) -> Result<(), Error> {
+        match content {
+            Some(text) => self.write(&text),
+            None => std::fs::remove_file(&self.0).map_err(|error| self.error(error)),
+        }
+    }
+
+    fn error(&self, reason: impl std::fmt::Display) -> Error {
+        Error::message(format!(
+            "cannot save a secret to {}: {reason}. Choose another {SECRET_OUTPUT}",
+            self.0.display()
+        ))
+    }
+}

@@ -1,0 +1,166 @@
+//! The format of a tailnet file.
+
+use super::types::ApplyProblem;
+use quorumscale_state::Role;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use serde_saphyr::{Location, Spanned};
+use std::collections::BTreeMap;
+
+/// A section's entries, each with its line.
+type Entries<T> = Vec<Spanned<T>>;
+
+#[derive(Default, Deserialize, Serialize)]
+#[serde(default, deny_unknown_fields)]
+pub(super) struct Document {
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub settings: BTreeMap<String, Spanned<Value>>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub users: Entries<User>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub dns_records: Entries<Record>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub services: Entries<Service>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub webhooks: Entries<Webhook>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub oauth_clients: Entries<OauthClient>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub federated_identities: Entries<FederatedIdentity>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub policy: Option<Spanned<String>>,
+    #[serde(skip_serializing)]
+    pub policy_file: Option<Spanned<String>>,
+}
+
+#[derive(Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct User {
+    pub name: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub display_name: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub email: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub role: Option<Role>,
+    /// Without it, a user whom an admin has disabled stays disabled.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub disabled: Option<bool>,
+}
+
+#[derive(Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Record {
+    pub name: String,
+    #[serde(default, rename = "type")]
+    pub kind: String,
+    pub value: String,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub public: bool,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub any_domain: bool,
+}
+
+#[derive(Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Service {
+    pub name: String,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub ports: Vec<String>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub tags: Vec<String>,
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub comment: String,
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub display_name: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub ipv4: Option<String>,
+}
+
+#[derive(Default, Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Webhook {
+    pub name: String,
+    /// Selects a webhook that `apply` did not create.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub id: Option<String>,
+    #[serde(skip_serializing)]
+    pub url: Option<String>,
+    #[serde(skip_serializing)]
+    pub url_file: Option<String>,
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub provider: String,
+    pub events: Vec<String>,
+    #[serde(skip_serializing)]
+    pub secret_output_file: Option<String>,
+}
+
+#[derive(Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct OauthClient {
+    pub name: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub id: Option<String>,
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub description: String,
+    pub scopes: Vec<String>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub tags: Vec<String>,
+    #[serde(skip_serializing)]
+    pub secret_output_file: Option<String>,
+}
+
+#[derive(Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct FederatedIdentity {
+    pub name: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub id: Option<String>,
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub description: String,
+    pub issuer: String,
+    pub subject: String,
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub audience: String,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub claims: BTreeMap<String, String>,
+    pub scopes: Vec<String>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub tags: Vec<String>,
+}
+
+impl Document {
+    pub fn parse(text: &str) -> Result<Self, ApplyProblem> {
+        // A failed script leaves an empty file, which must not remove everything.
+        if text.lines().map(str::trim).all(|line| line.is_empty() || line.starts_with('#') || line == "---") {
+            let message = "the file is empty: to remove everything that \"apply\" has created, write {}".into();
+            return Err(ApplyProblem { line: 1, message });
+        }
+        let options = serde_saphyr::options! {
+            leading_zero_numbers_as_strings: true,
+            strict_booleans: true,
+            with_snippet: false,
+            emit_comments: false,
+            // Aliases count each time that they are used, so a small document cannot expand to a large one.
+            budget: serde_saphyr::budget! { max_total_scalar_bytes: text.len() + (256 << 10) },
+        };
+        let parsed: Result<Self, _> = serde_saphyr::from_str_with_options(text, options);
+        parsed.map_err(|error| ApplyProblem {
+            line: error.location().map_or(0, |at| at.line()),
+            message: error.render_with_formatter(&serde_saphyr::UserMessageFormatter),
+        })
+    }
+}
+
+pub(super) fn line<T>(entry: &Spanned<T>) -> u64 {
+    entry.referenced.line()
+}
+
+/// Returns an entry that was not read from a file.
+pub(super) fn unplaced<T>(value: T) -> Spanned<T> {
+    Spanned::new(value, Location::UNKNOWN, Location::UNKNOWN)
+}
+
+pub(super) fn texts<T: ToString>(items: impl IntoIterator<Item = T>) -> Vec<String> {
+    items.into_iter().map(|item| item.to_string()).collect()
+}

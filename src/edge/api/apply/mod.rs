@@ -1,0 +1,109 @@
+//! Compares the tailnet with a file, for `quorumscale apply`.
+//!
+//! Nothing here writes. A plan is a list of requests to other operations, which have the permissions, audit entries and
+//! limits. Each request carries the revision that the plan saw, and the entry that it creates a resource for
+//! ([`quorumscale_state::managed`]).
+//!
+//! The planner runs the requests' commands on a copy of the state. The state's own rules therefore validate the whole
+//! file before anything changes, and the policy is tested with the users and services that the file adds.
+
+mod clients;
+mod dns;
+mod document;
+mod export;
+mod planner;
+mod policy;
+mod services;
+mod settings;
+pub mod types;
+mod users;
+mod webhooks;
+
+use crate::Options;
+use crate::nodes::listing::scan;
+use crate::rest::body::{Body, MAX_POLICY_BODY};
+use crate::rest::entry::require_current_rules;
+use crate::rest::json::Json;
+use crate::rest::operation::Operation;
+use crate::rest::request::ReadState;
+use crate::route::operation;
+use axum::extract::State;
+use document::Document;
+use planner::Planner;
+use quorumscale_admin::auth::{Permission, Principal};
+use quorumscale_admin::error::OperationError;
+use quorumscale_admin::policy::workers::READS;
+use quorumscale_policy::Budget;
+use quorumscale_state::State as View;
+use schemars::JsonSchema;
+use serde::Deserialize;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use types::{ApplyPlan, TailnetFile};
+
+pub(crate) fn operations() -> Vec<Operation> {
+    vec![
+        operation!(V1::exportTailnetFile, get, "/apply", "Returns the current state as a tailnet file", show)
+            .expensive(),
+        operation!(V1::planTailnetFile, post, "/apply/plan", "Lists the requests that apply a tailnet file", plan)
+            .changes_nothing()
+            .description("Changes nothing. Errors in the file are reported in a successful response.")
+            .needs(Permission::ReadTailnet)
+            .expensive(),
+    ]
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct PlanInput {
+    /// The tailnet file, in YAML format.
+    #[schemars(length(max = MAX_POLICY_BODY))]
+    document: String,
+    /// The content of each file that a key with the suffix `_file` names, by the path in the document. List a
+    /// `secret_output_file` only if it is empty, which requests a new secret.
+    #[serde(default)]
+    #[schemars(extend("additionalProperties" = {"type": "string", "maxLength": quorumscale_policy::MAX_TEXT}))]
+    files: BTreeMap<String, String>,
+}
+
+async fn show(
+    State(options): State<Arc<Options>>,
+    ReadState(view): ReadState,
+) -> Result<Json<TailnetFile>, OperationError> {
+    scan(move || export::document(&options, &view).map(|document| Json(TailnetFile { document }))).await
+}
+
+async fn plan(
+    State(options): State<Arc<Options>>,
+    principal: Principal,
+    ReadState(view): ReadState,
+    Body(input): Body<PlanInput, MAX_POLICY_BODY>,
+) -> Result<Json<ApplyPlan>, OperationError> {
+    require_current_rules(&view)?;
+    let shared = options.clone();
+    READS.run(&options, view, move |view, budget| make_plan(&shared, &principal, view, &input, budget)).await.map(Json)
+}
+
+fn make_plan(options: &Options, principal: &Principal, view: &View, input: &PlanInput, budget: &Budget) -> ApplyPlan {
+    let document = match Document::parse(&input.document) {
+        Ok(document) => document,
+        Err(problem) => return ApplyPlan { problems: vec![problem], ..ApplyPlan::default() },
+    };
+    let (files, state, plan) = (&input.files, view.clone(), ApplyPlan::default());
+    let mut planner = Planner { options, principal, files, current: view, state, policy: None, plan };
+    // Each section can refer to the earlier ones.
+    let unlisted_users = users::plan(&mut planner, &document.users);
+    let rest = services::before_policy(&mut planner, &document.services);
+    policy::plan(&mut planner, &document, budget);
+    services::after_policy(&mut planner, rest);
+    settings::plan(&mut planner, &document.settings);
+    dns::plan(&mut planner, &document.dns_records);
+    webhooks::plan(&mut planner, &document.webhooks);
+    clients::plan(&mut planner, &document);
+    users::remove(&mut planner, &unlisted_users);
+    let mut plan = planner.plan;
+    if !plan.problems.is_empty() {
+        plan.problems.sort_by_key(|problem| problem.line);
+        plan.steps.clear();
+    }
+    plan
+}

@@ -1,0 +1,159 @@
+//! The state of a plan that is being made, and the steps that all sections share.
+
+use super::document::line;
+use super::types::{ApplyPlan, ApplyProblem, ApplyStep};
+use crate::Options;
+use quorumscale_admin::auth::{Permission, Principal};
+use quorumscale_policy::{Policy, PolicyError};
+use quorumscale_state::managed::{self, Kind};
+use quorumscale_state::revision::Resource;
+use quorumscale_state::{Command, Done, State as View, Tag};
+use serde_saphyr::Spanned;
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Display;
+
+const MAX_PROBLEMS: usize = 100;
+const MAX_NAME: usize = 254;
+
+/// The reason that an entry cannot be applied. Any error converts to it.
+pub(super) struct Invalid(pub String);
+
+impl<E: Display> From<E> for Invalid {
+    fn from(error: E) -> Self {
+        Self(error.to_string())
+    }
+}
+
+pub(super) type Checked<T = ()> = Result<T, Invalid>;
+
+pub(super) struct Planner<'a> {
+    pub options: &'a Options,
+    pub principal: &'a Principal,
+    /// The contents of the files that the document names, by path.
+    pub files: &'a BTreeMap<String, String>,
+    /// The tailnet as it is. Only this state may be passed to the cache of compiled policies.
+    pub current: &'a View,
+    /// The tailnet after the steps so far.
+    pub state: View,
+    /// The file's policy, once it has been checked, if it differs from the active one.
+    pub policy: Option<Result<Policy, PolicyError>>,
+    pub plan: ApplyPlan,
+}
+
+impl Planner<'_> {
+    /// Plans one entry, and records its error.
+    pub fn entry<T>(&mut self, line: u64, subject: &str, plan: impl FnOnce(&mut Self) -> Checked<T>) -> Option<T> {
+        if self.plan.problems.len() >= MAX_PROBLEMS {
+            return None;
+        }
+        plan(self).map_err(|Invalid(reason)| self.problem(line, format!("{subject}: {reason}"))).ok()
+    }
+
+    pub fn problem(&mut self, line: u64, message: String) {
+        if self.plan.problems.len() < MAX_PROBLEMS {
+            self.plan.problems.push(ApplyProblem { line, message });
+        }
+    }
+
+    /// Adds a step. It is shown to a caller who lacks a permission too, so that an auditor can check for drift.
+    pub fn add(&mut self, permissions: &[Permission], step: ApplyStep) {
+        let missing = permissions.iter().find_map(|permission| self.principal.require(&[*permission]).err());
+        self.plan.steps.push(ApplyStep { refusal: missing.map(|error| error.to_string()), ..step });
+    }
+
+    /// Runs the command that a request will write, so that the state's own rules validate it.
+    pub fn rehearse(&mut self, command: Command) -> Checked<Done> {
+        Ok(self.state.rehearse(&self.principal.caller(), &command)?)
+    }
+
+    pub fn revision(&self, resource: Resource) -> String {
+        resource.revision(&self.state)
+    }
+
+    pub fn read(&self, path: &str) -> Checked<String> {
+        match self.files.get(path) {
+            None => Err(format!("the content of {path} is missing from the request").into()),
+            Some(text) if text.trim().is_empty() => Err(format!("{path} is empty: write the value to it").into()),
+            Some(text) => Ok(text.clone()),
+        }
+    }
+
+    /// Returns true if the file for a generated secret exists and is empty. An interrupted run leaves it that way.
+    pub fn wants_new_secret(&self, output: Option<&String>) -> bool {
+        output.and_then(|path| self.files.get(path)).is_some_and(String::is_empty)
+    }
+
+    /// Returns true if the policy defines a tag after the steps so far. An invalid policy has its own errors.
+    pub fn defines_tag(&self, tag: &Tag) -> bool {
+        match &self.policy {
+            None => self.options.policies.in_force(self.current).defines_tag(tag),
+            Some(Ok(policy)) => policy.defines_tag(tag),
+            Some(Err(_)) => true,
+        }
+    }
+
+    pub fn check_defined<'t>(&self, tags: impl IntoIterator<Item = &'t Tag>) -> Checked {
+        match tags.into_iter().find(|tag| !self.defines_tag(tag)) {
+            Some(tag) => Err(format!("{tag} is not defined in the policy: add it to tagOwners").into()),
+            None => Ok(()),
+        }
+    }
+
+    /// Plans a section whose resources have no name of their own. `label` returns an entry's name and ID. `converge`
+    /// gets the ID of the entry's resource, if there is one, and `remove` the ID and name of one that has left the file.
+    pub fn labeled<T>(
+        &mut self,
+        (kind, noun): (Kind, &str),
+        entries: &[Spanned<T>],
+        label: fn(&T) -> (&String, Option<&String>),
+        converge: fn(&mut Self, &T, Option<&str>) -> Checked,
+        remove: fn(&mut Self, &str, String) -> Checked,
+    ) {
+        let owned = managed::all(self.current, kind);
+        let by_name: BTreeMap<_, _> = owned.iter().map(|(id, name)| (name, id)).collect();
+        let id_of = |entry: &T| -> Option<String> {
+            let (name, id) = label(entry);
+            id.or_else(|| by_name.get(name).copied()).cloned()
+        };
+        // Removals come first, because the number of resources can be limited.
+        let kept: BTreeSet<_> = entries.iter().filter_map(|entry| id_of(&entry.value)).collect();
+        for (id, name) in owned.iter().filter(|(id, _)| !kept.contains(id)) {
+            let subject = format!("{noun} {name}");
+            self.entry(0, &subject, |planner| remove(planner, id, subject.clone()));
+        }
+        let (mut names, mut ids) = (BTreeSet::new(), BTreeSet::new());
+        for entry in entries {
+            let (name, id) = (label(&entry.value).0, id_of(&entry.value));
+            self.entry(line(entry), &format!("{noun} {name}"), |planner| {
+                if !(1..=MAX_NAME).contains(&name.len()) {
+                    return Err(format!("the name must have 1 to {MAX_NAME} bytes").into());
+                }
+                if !names.insert(name) || id.clone().is_some_and(|id| !ids.insert(id)) {
+                    return Err(DUPLICATE.into());
+                }
+                converge(planner, &entry.value, id.as_deref())
+            });
+        }
+    }
+
+    /// Fails unless `apply` created the resource, because replacing it removes it.
+    pub fn check_replaceable(&self, kind: Kind, id: &str, reason: &str) -> Checked {
+        if managed::all(self.current, kind).iter().any(|(owned, _)| owned == id) {
+            return Ok(());
+        }
+        Err(format!("{reason}, and \"apply\" did not create this one: remove \"id\" to create a new one").into())
+    }
+}
+
+pub(super) const DUPLICATE: &str = "it is listed more than once: remove one of the entries";
+pub(super) const UNKNOWN_ID: &str = "nothing has this ID: remove the entry, or remove \"id\" to create a new one";
+
+/// Describes the fields that differ, given as the name, the old value and the new value of each.
+pub(super) fn differences(fields: impl IntoIterator<Item = (&'static str, String, String)>) -> Vec<String> {
+    let describe = |(name, old, new): (&str, String, String)| match (old.as_str(), new.as_str()) {
+        ("", new) => format!("{name}: {new}"),
+        (old, "") => format!("{name}: {old} -> (none)"),
+        (old, new) => format!("{name}: {old} -> {new}"),
+    };
+    fields.into_iter().filter(|(_, old, new)| old != new).map(describe).collect()
+}

@@ -1,0 +1,123 @@
+//! Records which resources `quorumscale apply` created, because it may only remove those.
+//!
+//! The command that creates a resource also marks it, so an interrupted run leaves nothing unmarked. The mark belongs to
+//! the resource's ID. It follows a rename and ends with the resource, so it never passes to a namesake, or to a resource
+//! that an admin restores from the trash.
+
+use crate::apply::Transaction;
+use crate::table::{
+    ApiKeys, DnsRecords, FederatedIdentities, Managed, OauthClients, PreAuthKeys, Services, SettingsTable,
+    StoredSettings, Table, Users, Webhooks,
+};
+use crate::{Conflict, DnsName, DnsRecord, Refused, State};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
+
+/// A kind of resource that a tailnet file can declare.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, strum::Display, strum::EnumString)]
+#[strum(serialize_all = "kebab-case")]
+pub enum Kind {
+    ApiKey,
+    AuthKey,
+    DnsRecord,
+    FederatedIdentity,
+    OauthClient,
+    Service,
+    Setting,
+    User,
+    Webhook,
+}
+
+/// The entry of a tailnet file that a command creates.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Entry {
+    pub kind: Kind,
+    /// The entry's name in the file. One command stores several settings, whose keys are separated by commas.
+    pub name: String,
+}
+
+impl Kind {
+    /// Returns true if the resource has no name of its own, so that only the mark connects it with its entry.
+    fn is_named_by_entry(self) -> bool {
+        matches!(self, Self::ApiKey | Self::AuthKey | Self::FederatedIdentity | Self::OauthClient | Self::Webhook)
+    }
+
+    fn key(self, id: &str) -> String {
+        format!("{self}:{id}")
+    }
+}
+
+/// Returns the ID of each resource that `apply` created, with the name of its entry.
+pub fn all(state: &State, kind: Kind) -> Vec<(String, String)> {
+    let prefix = kind.key("");
+    let rows = state.tables.managed.iter();
+    rows.filter_map(|(key, name)| Some((key.strip_prefix(prefix.as_str())?.to_owned(), String::clone(name)))).collect()
+}
+
+/// Returns the ID of a DNS record. It is relative to the base domain, because records move with that domain.
+pub fn record_id(record: &DnsRecord, base_domain: &str) -> String {
+    let relative = |name: &DnsName| name.within(base_domain).map_or_else(|| name.to_string(), |it| format!("{it}.@"));
+    let value = record.data.target().map_or_else(|| record.data.to_string(), relative);
+    format!("{} {} {value}", relative(&record.name), record.data.kind())
+}
+
+/// Marks the resource that a command has created for its entry, and removes the marks of deleted resources.
+pub(crate) fn reconcile(txn: &mut Transaction) -> Result<(), Refused> {
+    if txn.caller.entry.is_none() && txn.tables.managed.is_empty() {
+        return Ok(());
+    }
+    follow_renamed_service(txn);
+    follow::<Users>(txn, Kind::User, |id, _, _| Some(id.to_string()))?;
+    follow::<Services>(txn, Kind::Service, |name, _, _| Some(name.to_string()))?;
+    follow::<DnsRecords>(txn, Kind::DnsRecord, |_, record, domain| Some(record_id(record, domain)))?;
+    follow::<StoredSettings>(txn, Kind::Setting, |key, _, _| Some(key.clone()))?;
+    follow::<Webhooks>(txn, Kind::Webhook, |id, webhook, _| (!webhook.deleted).then(|| id.to_string()))?;
+    follow::<OauthClients>(txn, Kind::OauthClient, |id, _, _| Some(id.clone()))?;
+    follow::<FederatedIdentities>(txn, Kind::FederatedIdentity, |id, _, _| Some(id.clone()))?;
+    follow::<PreAuthKeys>(txn, Kind::AuthKey, |id, key, _| key.revoked.is_none().then(|| id.to_string()))?;
+    follow::<ApiKeys>(txn, Kind::ApiKey, |id, _, _| Some(id.to_string()))
+}
+
+/// Returns the ID of a row, given the base domain, or `None` if the row only remains of a deleted resource.
+type Identify<T> = fn(&<T as Table>::Key, &<T as Table>::Record, &str) -> Option<String>;
+
+fn follow<T: Table>(txn: &mut Transaction, kind: Kind, identify: Identify<T>) -> Result<(), Refused> {
+    let keys: Vec<_> = txn.written_keys::<T>().collect();
+    if keys.is_empty() {
+        return Ok(());
+    }
+    let old_domain = txn.record_before::<SettingsTable>(&()).map(|it| it.base_domain.clone()).unwrap_or_default();
+    let before: BTreeSet<_> =
+        keys.iter().filter_map(|key| identify(key, &*txn.record_before::<T>(key)?, &old_domain)).collect();
+    let after: BTreeSet<_> =
+        keys.iter().filter_map(|key| identify(key, T::get(&txn.tables, key)?, txn.base_domain())).collect();
+    for id in before.difference(&after) {
+        txn.delete::<Managed>(&kind.key(id));
+    }
+    let Some(Entry { name, .. }) = txn.caller.entry.clone().filter(|entry| entry.kind == kind) else { return Ok(()) };
+    for id in after.difference(&before) {
+        // A change can store further settings, which the file doesn't have.
+        if kind == Kind::Setting && name.split(',').all(|key| key != id) {
+            continue;
+        }
+        // Two runs at once must not both create it.
+        if kind.is_named_by_entry() && all(txn, kind).iter().any(|(_, other)| *other == name) {
+            return Err(Conflict::Changed(format!("the {kind} {name:?}")).into());
+        }
+        txn.put::<Managed>(kind.key(id), if kind == Kind::Setting { id.clone() } else { name.clone() });
+    }
+    Ok(())
+}
+
+/// Moves a mark to a service's new name. A rename deletes one row and adds another with the same creation time.
+fn follow_renamed_service(txn: &mut Transaction) {
+    let names: Vec<_> = txn.written_keys::<Services>().collect();
+    let old = names.iter().filter(|name| txn.service(name.as_str()).is_none());
+    for old in old.filter_map(|name| txn.record_before::<Services>(name)).collect::<Vec<_>>() {
+        let new = names.iter().find(|name| txn.service(name.as_str()).is_some_and(|new| new.created == old.created));
+        let entry = txn.tables.managed.get(&Kind::Service.key(old.name.as_str())).map(|name| String::clone(name));
+        if let Some((new, entry)) = new.zip(entry) {
+            txn.put::<Managed>(Kind::Service.key(new.as_str()), entry);
+        }
+    }
+}

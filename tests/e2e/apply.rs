@@ -1,0 +1,173 @@
+//! `apply` makes the tailnet match a file.
+
+use crate::support::Cluster;
+use std::io::{BufRead, BufReader, Write};
+use std::process::Stdio;
+
+const POLICY: &str = r#"{
+    // Only the new user and the new service make the test pass.
+    "tagOwners": {"tag:web": ["alice@"]},
+    "grants": [{"src": ["alice@"], "dst": ["svc:wiki"], "ip": ["443"]}],
+    "tests": [{"src": "alice@", "accept": ["svc:wiki:443"]}],
+}
+"#;
+
+const EVERYTHING: &str = "\
+settings:
+  node:
+    expiry: 2160h
+  dns.nameservers.global: [192.0.2.53]
+  oidc.client_secret_file: provider-secret
+policy_file: policy.hujson
+users:
+  - {name: alice, email: alice@example.com, role: admin}
+  - name: bob
+dns_records:
+  - {name: printer, value: 192.0.2.7}
+services:
+  - {name: wiki, ports: [443], tags: ['tag:web']}
+webhooks:
+  - {name: chat, url_file: hook-url, events: [nodeCreated], secret_output_file: hook-secret}
+oauth_clients:
+  - {name: dns, scopes: [dns], secret_output_file: client-secret}
+federated_identities:
+  - {name: ci, issuer: 'https://ci.example.com', subject: 'job:deploy', scopes: [auth_keys], tags: ['tag:web']}
+";
+
+fn everything(cluster: &Cluster) -> String {
+    cluster.file("policy.hujson", POLICY);
+    cluster.file("provider-secret", "open-sesame\n");
+    cluster.file("hook-url", "https://hooks.example.com/token-0123456789abcdef\n");
+    cluster.file("tailnet.yaml", EVERYTHING)
+}
+
+fn apply(cluster: &Cluster, text: &str) -> String {
+    cluster.ok(1, &["apply", "--force", "-f", &cluster.file("tailnet.yaml", text)])
+}
+
+fn check(cluster: &Cluster, replica: u64, file: &str) -> (Option<i32>, String) {
+    let output = cluster.run(replica, &["apply", "--check", "-f", file]);
+    (output.status.code(), String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned())
+}
+
+#[track_caller]
+fn assert_matches(cluster: &Cluster, replica: u64, file: &str) {
+    let (status, text) = check(cluster, replica, file);
+    assert!(status == Some(0) && text.contains("No changes"), "{text}");
+}
+
+fn users(cluster: &Cluster) -> Vec<String> {
+    let list = cluster.json(1, &["users", "list"]);
+    list.as_array().into_iter().flatten().map(|user| user["name"].as_str().unwrap().into()).collect()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn second_run_and_export_change_nothing_on_any_replica() {
+    let cluster = Cluster::start(3).await;
+    cluster.cli(1, "users create carol");
+    cluster.cli(1, "webhooks create --url https://hooks.example.com/other --events policyUpdate");
+    let file = everything(&cluster);
+    let (status, plan) = check(&cluster, 1, &file);
+    assert!(status == Some(2) && plan.contains("+ Create user alice") && plan.contains("Access:"), "{plan}");
+    assert_eq!(users(&cluster), ["carol"]);
+
+    let applied = cluster.ok(2, &["apply", "--force", "-f", &file]);
+    assert_eq!(users(&cluster), ["carol", "alice", "bob"]);
+    assert_eq!(cluster.json(1, &["services", "get", "wiki"])["tags"][0], "tag:web");
+    assert_eq!(cluster.cli(1, "settings get node.expiry"), "90d");
+    let secret = std::fs::read_to_string(cluster.dir().join("client-secret")).unwrap();
+    assert!(secret.starts_with("hskey-client-"));
+    assert_matches(&cluster, 3, &file);
+
+    let export = cluster.cli(3, "apply --export");
+    for text in [&plan, &applied, &export] {
+        assert!(["open-sesame", "0123456789abcdef", "hskey-"].iter().all(|secret| !text.contains(secret)), "{text}");
+    }
+    assert_matches(&cluster, 1, &cluster.file("export.yaml", &export));
+
+    cluster.file("provider-secret", "another-secret\n");
+    let (status, plan) = check(&cluster, 1, &file);
+    assert!(status == Some(2) && plan.contains("oidc.client_secret: a secret changes"), "{plan}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn removes_only_what_it_created() {
+    let cluster = Cluster::start(1).await;
+    cluster.cli(1, "users create bob");
+    cluster.cli(1, "dns records add --name scanner --value 192.0.2.8");
+    cluster.ok(1, &["apply", "--force", "-f", &everything(&cluster)]);
+    cluster.cli(1, "dns set-domain net.example.com --force");
+    cluster.cli(1, "services update wiki --new-name docs");
+    cluster.cli(1, "services create wiki");
+    cluster.cli(1, "users rename --name alice --new-name alicia");
+    cluster.cli(1, "users create alice");
+    cluster.cli(1, "users set-role --name bob admin");
+
+    assert!(apply(&cluster, "{}").contains("The trash keeps it for 30d"));
+    assert_eq!(users(&cluster), ["bob", "alice"]);
+    let (services, records) = (cluster.cli(1, "services list"), cluster.cli(1, "dns records list"));
+    assert!(services.contains("svc:wiki") && !services.contains("svc:docs"), "{services}");
+    assert!(records.contains("scanner") && !records.contains("printer"), "{records}");
+    assert_eq!(cluster.json(1, &["webhooks", "list"]), serde_json::json!([]));
+    assert_eq!(cluster.json(1, &["settings", "get", "oidc.client_secret"])["source"], "default");
+    assert!(cluster.cli(1, "policy get").contains("tag:web"));
+
+    // A restored user belongs to the admin who restored them.
+    cluster.cli(1, "trash restore alicia");
+    assert!(apply(&cluster, "{}").contains("No changes"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn invalid_file_changes_nothing_and_names_each_line() {
+    let cluster = Cluster::start(1).await;
+    let errors = |text: &str| cluster.fails(1, &["apply", "--force", "-f", &cluster.file("tailnet.yaml", text)]);
+    let text = errors(
+        "users:\n  - name: alice\nservices:\n  - name: wiki\n  - {name: db, tags: ['tag:db']}\ndns_records:\n  \
+         - {name: wiki, value: 192.0.2.7}\nsettings:\n  node.expyry: 90d\n  oidc.client_secret: open-sesame\n",
+    );
+    for expected in [
+        "tailnet.yaml:5: service db: tag:db is not defined in the policy: add it to tagOwners",
+        "tailnet.yaml:7: DNS record wiki.",
+        "tailnet.yaml:9: settings: unknown setting \"node.expyry\": did you mean node.expiry?",
+        "tailnet.yaml:10: settings: oidc.client_secret contains a secret",
+    ] {
+        assert!(text.contains(expected) && !text.contains("open-sesame"), "{text}");
+    }
+    assert!(errors("users:\n  - name: alice\n    rol: admin\n").contains("tailnet.yaml:3: "));
+    assert!(errors("users:\n  - name: alice\npolicy_file: missing\n").contains("tailnet.yaml:3: policy_file: "));
+    assert!(errors("# Nothing\n").contains("the file is empty"));
+    assert!(users(&cluster).is_empty());
+    assert!(apply(&cluster, "\u{feff}users:\r\n  - name: alice\r\n").contains("Applied 1 change."));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn change_after_the_plan_is_refused() {
+    let cluster = Cluster::start(1).await;
+    let file = cluster.file("tailnet.yaml", "users: [{name: alice}]\nsettings: {node.expiry: 90d}\n");
+    let mut command = cluster.command(1, &["apply", "-f", &file]);
+    let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+    let (mut plan, mut line) = (BufReader::new(child.stdout.take().unwrap()), String::new());
+    plan.read_line(&mut line).unwrap();
+    assert_eq!(line, "+ Create user alice\n");
+    cluster.cli(1, "settings set node.expiry 30d");
+    child.stdin.take().unwrap().write_all(b"y\n").unwrap();
+    let output = child.wait_with_output().unwrap();
+    let error = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.code() == Some(1) && error.contains("someone else changed the tailnet"), "{error}");
+    assert!(users(&cluster).is_empty());
+    assert_eq!(cluster.cli(1, "settings get node.expiry"), "30d");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn secret_that_an_interrupted_run_lost_is_replaced() {
+    let cluster = Cluster::start(1).await;
+    let text = "oauth_clients: [{name: dns, scopes: [dns], secret_output_file: client-secret}]";
+    let secret = || std::fs::read_to_string(cluster.dir().join("client-secret")).unwrap();
+    apply(&cluster, text);
+    let first = secret();
+    cluster.file("client-secret", "");
+    assert!(apply(&cluster, text).contains("Replace OAuth client dns"));
+    assert!(secret().starts_with("hskey-client-") && secret() != first);
+    assert_eq!(cluster.json(1, &["oauth-clients", "list"]).as_array().unwrap().len(), 1);
+    assert!(apply(&cluster, text).contains("No changes"));
+}
