@@ -570,7 +570,10 @@ async fn troubleshooting() {
 #[tokio::test(flavor = "multi_thread")]
 async fn upgrading() {
     let cluster = Cluster::start(3).await;
-    Page::open("docs/guides/upgrading.md").with(&cluster).finish().await;
+    let mut page = Page::open("docs/guides/upgrading.md").with(&cluster);
+    // This needs an installer, which `managed_upgrade` provides.
+    page.skip_mention("quorumscale cluster upgrade start").await;
+    page.finish().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

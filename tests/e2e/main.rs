@@ -46,6 +46,7 @@ mod lasting_faults;
 mod lock_upgrade;
 mod log_stream;
 mod mail;
+mod managed_upgrade;
 mod membership;
 mod metrics;
 mod multi_region;

@@ -67,9 +67,9 @@ pub struct Installer {
 impl Installer {
     /// Returns the installer if this process is the packaged systemd service.
     pub fn of_this_service() -> Option<Self> {
-        let installer = Self::under(Path::new("/"));
         let directories = std::env::var_os("STATE_DIRECTORY")?;
-        std::env::split_paths(&directories).any(|it| it == installer.staging_dir()).then_some(installer)
+        std::env::split_paths(&directories)
+            .find_map(|directory| directory.ancestors().map(Self::under).find(|it| it.staging_dir() == directory))
     }
 
     /// Returns the installer of the system whose root directory is `root`.

@@ -18,6 +18,7 @@ import { recoverySteps } from "./recovery.js";
 import { clientAccess, hasQuorum, settingLink, singlePointOfFailure, verdict, warningList } from "./status.js";
 import { unconfirmedNotice } from "./unconfirmed.js";
 import { unknownStatus } from "./unknown.js";
+import { upgradeCard, upgradeProgress } from "./upgrade.js";
 
 /** @typedef {import("../../types").ClusterStatus} ClusterStatus */
 
@@ -35,10 +36,12 @@ export default async function cluster(app) {
     h("div", { class: "stack" }),
     h("div"),
   ];
+  const [upgrading, upgrades] = [h("div"), h("div")];
   const left = h(
     "div",
     { class: "stack" },
     card({ title: "Details" }, facts),
+    upgrades,
     comparison(),
     debugBundle(),
     hosting(app),
@@ -46,6 +49,7 @@ export default async function cluster(app) {
   const body = h(
     "div",
     {},
+    upgrading,
     members,
     advice,
     backups,
@@ -60,11 +64,17 @@ export default async function cluster(app) {
     class: "main",
     icon: "plus",
   });
-  const load = () => Promise.all([loadEvents(RECENT_EVENTS), get("/cluster/invitation?stale=true")]);
+  const load = () =>
+    Promise.all([
+      loadEvents(RECENT_EVENTS),
+      get("/cluster/invitation?stale=true"),
+      // Behind a load balancer, a replica of 0.5.0 may respond.
+      get("/cluster/upgrade").catch(() => null),
+    ]);
   const refresh = await followStatus(app, load, (data) => {
     body.hidden = !data;
     if (!data) return redraw(headline, unknownStatus());
-    const [status, [events, { invitations }]] = data;
+    const [status, [events, { invitations }, upgrade]] = data;
     latest = status;
     inviting.hidden = Boolean(status.pods);
     redraw(headline, verdict(status));
@@ -77,6 +87,8 @@ export default async function cluster(app) {
       warningList(status),
       singlePointOfFailure(status),
     );
+    redraw(upgrading, upgrade && upgradeProgress(upgrade, context));
+    redraw(upgrades, upgrade && upgradeCard(upgrade, context));
     redraw(backups, backupCard(app, status, context.refresh));
     redraw(facts, details(status));
     redraw(trips, distances(status));
