@@ -525,6 +525,9 @@ async fn command_reference() {
     page.run_until("quorumscale cluster add").await;
     let fourth = cluster.start_spare().await;
     page.fill("192.0.2.4:7946", &cluster.peer_address(fourth));
+    // This needs an installer, which `managed_upgrade` provides.
+    page.run_until("quorumscale cluster upgrade start").await;
+    page.skip_mention("quorumscale cluster upgrade start").await;
     page.run_until("quorumscale backup restore").await;
     for id in 1..=fourth {
         cluster.kill(id);

@@ -49,6 +49,26 @@ pub(super) async fn run(
     }
 }
 
+/// Keeps a release that is still on trial although the cluster has no such upgrade, as after a restore or a recovery.
+pub(super) async fn finish_forgotten(cluster: Cluster, installer: Installer) {
+    let view = loop {
+        match cluster.linearizable().await {
+            Ok(view) if view.settings().is_some() => break view,
+            _ => tokio::time::sleep(REPEAT).await,
+        }
+    };
+    let known = upgrade::latest(&view).map(|upgrade| attempt(upgrade));
+    let finish = move || match installer.status()? {
+        Some(Status { upgrade, phase: HostPhase::Installed, .. }) if Some(upgrade) != known => {
+            installer.request(Request { upgrade, action: Action::Finish })
+        }
+        _ => Ok(()),
+    };
+    if let Ok(Err(error)) = boxed::spawn_blocking(finish).await {
+        tracing::warn!(%error, "failed to finish an upgrade that the cluster no longer has");
+    }
+}
+
 /// Omits the warning about a failed upgrade once an admin has installed a newer release in another way.
 fn warning(cluster: &Cluster, upgrade: &Upgrade) -> Option<String> {
     let (warning, view) = (upgrade.warning()?, cluster.view());

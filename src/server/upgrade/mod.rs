@@ -20,6 +20,7 @@ use quorumscale_cluster::crashes::spawn_restarting;
 use quorumscale_release::{Installer, Version};
 use quorumscale_settings::TailnetSettings;
 use quorumscale_util::outbound::Outbound;
+use quorumscale_util::supervisor::spawn_cancellable;
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -36,6 +37,9 @@ pub fn start(
     stop: &CancellationToken,
 ) {
     let (installer, for_check) = (Installer::of_this_service(), outbound.clone());
+    if let Some(installer) = installer.clone() {
+        spawn_cancellable(stop, agent::finish_forgotten(cluster.clone(), installer));
+    }
     spawn_restarting(stop, cluster, "the upgrade's coordinator", coordinator::run);
     spawn_restarting(stop, cluster, "the upgrade's agent", move |cluster| {
         agent::run(cluster, installer.clone(), outbound.clone(), join_problem.clone())

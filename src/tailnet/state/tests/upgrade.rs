@@ -176,6 +176,15 @@ fn rollback_restarts_no_replica_that_the_quorum_needs() {
 }
 
 #[test]
+fn host_that_rejoined_under_a_new_id_goes_back_too() {
+    let mut fleet = Fleet::new(3);
+    fleet.run_until(Phase::Waiting);
+    fleet.hosts.push(Host { is_new: true, ..Host::default() });
+    fleet.edit(UpgradeEdit::Cancel { abandons: false }).unwrap();
+    fleet.assert_ends_in(Phase::RolledBack);
+}
+
+#[test]
 fn stale_steps_and_reports_have_no_effect() {
     let mut fleet = Fleet::new(3);
     fleet.run_until(installing(2));

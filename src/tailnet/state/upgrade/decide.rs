@@ -181,7 +181,12 @@ fn finish(upgrade: &Upgrade, members: &[Member]) -> Option<Step> {
 }
 
 fn roll_back(upgrade: &Upgrade, members: &[Member], timers: Timers) -> Option<Step> {
-    let has_to_go_back = |member: &&Member| upgrade.upgraded.contains(&member.id) && !member.is_on_old_release(upgrade);
+    let has_to_go_back = |member: &&Member| {
+        // An upgraded host has a new ID if it has rejoined after a repair.
+        let is_on_trial = member.report.as_ref().is_some_and(|it| it.revision >= upgrade.id && it.is_reversible);
+        let was_instructed = upgrade.upgraded.contains(&member.id) || upgrade.reverted.contains(&member.id);
+        (is_on_trial || was_instructed) && !member.is_on_old_release(upgrade)
+    };
     let (instructed, others): (Vec<&Member>, Vec<&Member>) =
         members.iter().filter(has_to_go_back).partition(|member| upgrade.reverted.contains(&member.id));
     let is_installing = |member: &Member| member.report.as_ref().is_some_and(|report| report.is_installing);
