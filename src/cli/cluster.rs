@@ -130,7 +130,8 @@ enum Command {
     /// Rebuild the cluster from a surviving replica after permanently losing the majority
     ///
     /// Stop the surviving replica, then run this command on its machine with its configuration. The command shows what
-    /// may be lost and asks for confirmation. In a StatefulSet, run the command in the running pod, which then restarts.
+    /// may be lost and asks for confirmation. With cluster.servers or in a StatefulSet, leave the server running: it
+    /// restarts automatically.
     Recover {
         /// Confirm the recovered cluster as production, so that it changes DNS, sends webhooks and uses shared storage
         #[arg(long)]
@@ -147,9 +148,10 @@ enum Command {
     /// Helm chart runs this command before an upgrade. The new number takes precedence over
     /// cluster.stateful_set.replicas_path for five minutes.
     Resize(formation::Resize),
-    /// Let a StatefulSet whose pods are all empty create a new cluster
+    /// Let servers that are all empty create a new cluster
     ///
-    /// Run this command in pod 0. The new cluster has no users or nodes.
+    /// Servers in cluster.servers need this only if one of them belonged to a cluster before. In a StatefulSet, run this
+    /// command in pod 0. The new cluster has no users or nodes.
     Bootstrap,
     /// Install a staged release (run by quorumscale-install.service)
     #[command(hide = true)]
@@ -288,6 +290,9 @@ async fn promote(context: &mut Context<'_>, id: u64) -> Result<(), Error> {
 async fn remove(context: &mut Context<'_>, id: u64) -> Result<(), Error> {
     let client = context.client()?.with_min_timeout(CHANGE_TIMEOUT);
     let status = get_status(&client).await?;
+    if status.removed.contains(&id) {
+        return context.show(format!("Replica {id} was already removed"), &json!({}));
+    }
     context.eprintln(&show::removal(&status, id)?);
     if let Some(warning) = client_access::removal_warning(&status, id) {
         context.eprintln(&warning);

@@ -42,7 +42,9 @@ pub(super) async fn run(context: &mut Context<'_>, args: &Join) -> Result<(), Er
         Error::message(format!("cannot resolve {}: check this machine's DNS configuration", token.members.join(", ")))
     })?;
     let address = args.machine.address(first)?;
-    if !args.machine.has_address() && members.iter().any(|member| member.ip() == address) {
+    // If the port is free, this machine was reinstalled, and takes its predecessor's place.
+    let runs_here = |member: &SocketAddr| member.ip() == address && std::net::TcpListener::bind(member).is_err();
+    if !args.machine.has_address() && members.iter().any(runs_here) {
         return Err(Error::message(format!(
             "a replica on this machine already uses {address}: choose another address with --address, such as \
              127.0.0.2"

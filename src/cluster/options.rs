@@ -21,8 +21,10 @@ pub struct Options {
     pub peers: Vec<(ReplicaId, String)>,
     /// How to interpret an empty data directory.
     pub initial_state: crate::InitialState,
-    /// Automatic membership. If this is set, `id`, `peers` and `initial_state` are determined at startup.
+    /// Automatic membership for pods. If this is set, `id` and `initial_state` are determined at startup.
     pub stateful_set: Option<crate::formation::StatefulSet>,
+    /// The same for other servers, which may also determine `advertise_addr` at startup.
+    pub servers: Option<crate::formation::Servers>,
     pub secret_path: PathBuf,
     /// The previous secret, during a rotation.
     pub previous_secret_path: Option<PathBuf>,
@@ -63,4 +65,9 @@ pub struct Options {
 impl Options {
     /// The default interval between two comparisons of the replicas.
     pub const COMPARE_INTERVAL: Duration = Duration::from_secs(5);
+
+    /// Returns true if this server gets its replica ID from the cluster.
+    pub fn is_automatic(&self) -> bool {
+        self.stateful_set.is_some() || self.servers.is_some()
+    }
 }

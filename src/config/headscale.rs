@@ -137,8 +137,7 @@ impl Predecessor {
             HeadscaleDatabase::Sqlite(path) if path.as_ref()?.starts_with(&own.data_dir) => false,
             HeadscaleDatabase::Sqlite(_) => return None,
         };
-        let is_single =
-            own.cluster.stateful_set.is_none() && own.cluster.peers.iter().all(|peer| peer.id == own.cluster.id);
+        let is_single = !own.cluster.is_automatic() && own.cluster.peers.iter().all(|peer| peer.id == own.cluster.id);
         let is_replaced_in_place = own.get(key::IMPORT_ON_START) && is_single && !is_packaged && !may_be_running;
         Some(Self { config, is_replaced_in_place })
     }

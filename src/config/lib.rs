@@ -357,6 +357,9 @@ pub struct ClusterConfig {
     /// Automatic membership, if this replica is a pod of a StatefulSet. In that case, `id` is the pod's first ID, and
     /// the running replica may have a later one.
     pub stateful_set: Option<quorumscale_cluster_types::stateful_set::StatefulSet>,
+    /// Automatic membership for other servers. `id` and `advertise_addr` may be placeholders until
+    /// [`settings::Source::with_identity`] is applied.
+    pub servers: Option<quorumscale_cluster_types::servers::Servers>,
     /// The file that holds the shared cluster secret (64 hex digits).
     pub secret_path: PathBuf,
     /// The file that holds the previous secret during a rotation.
@@ -385,6 +388,13 @@ pub struct ClusterConfig {
     /// The replica that should lead whenever it is healthy.
     pub preferred_leader: Option<u64>,
     pub client_access: ClientAccessConfig,
+}
+
+impl ClusterConfig {
+    /// Returns true if this server gets its replica ID from the cluster.
+    pub fn is_automatic(&self) -> bool {
+        self.stateful_set.is_some() || self.servers.is_some()
+    }
 }
 
 /// How clients reach the cluster when a replica is down.

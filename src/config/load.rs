@@ -173,6 +173,7 @@ pub fn load(named: Option<&Path>, environment: &Environment) -> Result<LoadedCon
 /// Returns true if the replica has run before, or joins an existing cluster.
 fn has_cluster(Config { data_dir, cluster, .. }: &Config) -> bool {
     data_dir.join("store").exists()
+        || cluster.servers.is_some() && cluster.initial_state == quorumscale_cluster_types::InitialState::Existing
         || !cluster.peers.is_empty() && cluster.peers.iter().all(|peer| peer.id != cluster.id)
 }
 

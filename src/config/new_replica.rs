@@ -191,11 +191,15 @@ impl NewReplica {
     fn finish(&self, mut map: Map, command: &str) -> String {
         set(&mut map, "data_dir", &self.data_dir.display().to_string());
         set(&mut map, "unix_socket", &self.unix_socket.display().to_string());
-        set(&mut map, "cluster.id", &self.id.to_string());
+        // Such a cluster gives the server its ID when it starts, and another one if it loses its data.
+        let is_automatic = get(&map, "cluster.servers").is_some_and(|servers| !servers.display().is_empty());
+        if !is_automatic {
+            set(&mut map, "cluster.id", &self.id.to_string());
+        }
         set(&mut map, "cluster.listen_addr", &self.peer_listener().to_string());
         set(&mut map, "cluster.advertise_addr", &SocketAddr::new(self.address, self.peer_port).to_string());
         put(&mut map, "cluster.client_addresses", Value::List(vec![Value::Text(self.address.to_string())]));
-        if self.peers.is_empty() {
+        if is_automatic || self.peers.is_empty() {
             // Bootstrap only once. Otherwise a replica that lost its data would create a second cluster.
             set(&mut map, "cluster.initial_state", "existing");
         } else {

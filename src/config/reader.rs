@@ -26,6 +26,8 @@ pub(super) struct Reader {
     /// Whether the container image's defaults apply. The image can't set them as variables, because those would
     /// override a mounted file.
     pub(super) has_container_defaults: bool,
+    /// The replica ID and the peer address of a server in `cluster.servers`, once it has started.
+    pub(super) identity: Option<(u64, String)>,
     /// The keys whose paths were remapped to the package's directories.
     moved: BTreeSet<String>,
     /// The variables used to expand `$NAME` in paths.
@@ -76,6 +78,7 @@ impl Reader {
             values: BTreeMap::new(),
             is_packaged: has_file && environment.package.as_ref() == Some(&base),
             has_container_defaults: !has_file && environment.is_container(),
+            identity: None,
             moved: BTreeSet::new(),
             base,
             has_file,

@@ -15,6 +15,7 @@ pub(super) fn of(config: &Config) -> quorumscale_cluster::Options {
         peers: section.peers.iter().map(|peer| (ReplicaId(peer.id), peer.address.clone())).collect(),
         initial_state: section.initial_state,
         stateful_set: section.stateful_set.clone(),
+        servers: section.servers.clone(),
         secret_path: section.secret_path.clone(),
         previous_secret_path: section.previous_secret_path.clone(),
         settings: core_settings(config),

@@ -10,6 +10,7 @@ mod deflector;
 mod directory_permissions;
 mod dns_records;
 mod first_start;
+mod formation;
 mod former_url;
 mod funnel;
 mod identity;
@@ -32,13 +33,13 @@ mod routers;
 mod shared_loopback;
 mod sockets;
 mod startup_files;
-mod stateful_set;
 mod tailnets;
 mod tls_files;
 mod turns;
 mod upgrade;
 mod watchdog;
 
+use futures::FutureExt;
 use futures::future::LocalBoxFuture;
 use quorumscale_certificates::acme;
 use quorumscale_cluster::Cluster;
@@ -124,9 +125,9 @@ async fn serve(mut config: Config, attempt: &mut Option<Attempt>) -> Result<(), 
     let mut signals = Signals::new().map_err(|e| StartError::new("signals", e))?;
     directory_permissions::prepare(&config)?;
     predecessor::check_data(&config)?;
-    // Pods join each other without an admin, so another may be about to rely on this one.
-    let first_start = FirstStart::of(&config.data_dir, predecessor::marker_path(&config))
-        .filter(|_| config.cluster.stateful_set.is_none());
+    // These servers join each other without an admin, so another may be about to rely on this one.
+    let is_automatic = config.cluster.is_automatic() || quorumscale_cluster::formation::has_left(&config.data_dir);
+    let first_start = FirstStart::of(&config.data_dir, predecessor::marker_path(&config)).filter(|_| !is_automatic);
     startup_files::check(&config).await.into_result()?;
     let stop = CancellationToken::new();
     // Bind the sockets first, so that a port conflict is reported before anything is written.
@@ -134,13 +135,8 @@ async fn serve(mut config: Config, attempt: &mut Option<Attempt>) -> Result<(), 
     let name_server = name_server::NameServerSockets::open(&config)?;
 
     let had_data = quorumscale_cluster::has_data(&config.data_dir);
-    let cluster = if config.cluster.stateful_set.is_some() {
-        let started = stateful_set::start(&config, &sockets, signals.wait(&[])).await?;
-        let Some(cluster) = started else { return Ok(()) };
-        cluster
-    } else {
-        Cluster::start(cluster_options::of(&config)).await.map_err(|e| StartError::new("starting the cluster", e))?
-    };
+    let Some(cluster) = formation::start(&config, &sockets, signals.wait(&[])).await? else { return Ok(()) };
+    let config = formation::identify(config, &cluster);
     *attempt = first_start.map(|first_start| Attempt { first_start, cluster: cluster.clone(), stop: stop.clone() });
     cluster.install_clock();
     cluster.install_gate();
@@ -285,7 +281,7 @@ async fn serve(mut config: Config, attempt: &mut Option<Attempt>) -> Result<(), 
         "serving"
     );
 
-    cluster.restart_requested().run_until_cancelled(signals.wait(&[&reload, &reload_certificate])).await;
+    let signal = cluster.restart_requested().run_until_cancelled(signals.wait(&[&reload, &reload_certificate])).await;
     let signaled_at = tokio::time::Instant::now();
     if signals.allows_waiting {
         let (reloads, restart) = ([&*reload, &*reload_certificate], cluster.restart_requested());
@@ -316,6 +312,10 @@ async fn serve(mut config: Config, attempt: &mut Option<Attempt>) -> Result<(), 
     }
     cluster.shutdown().await;
     tracing::info!("stopped");
+    // The kubelet restarts a pod, and a stop signal that has arrived meanwhile cancels the restart.
+    if signal.is_none() && config.cluster.stateful_set.is_none() && signals.wait(&[]).now_or_never().is_none() {
+        return Err(formation::restart());
+    }
     Ok(())
 }
 

@@ -258,7 +258,7 @@ async fn bad_cluster_commands_change_nothing() {
         (&["cluster", "remove"], "missing replica ID"),
         (&["cluster", "promote", "9"], "replica 9 is not a member"),
         (&["cluster", "transfer-leader", "9"], "replica 9 is not a voter"),
-        (&["cluster", "add", "2", &own], "replica 2 is already a voter"),
+        (&["cluster", "add", "2", "127.0.0.1:1"], "replica 2 is already a voter"),
         (&["cluster", "add", "9", &own], "is in use by replica 2"),
         (&["cluster", "add", "9", "127.0.0.1:1"], "start it first, with cluster.id 9"),
         (&["cluster", "recover", "--force"], "there is nothing to recover"),
@@ -269,6 +269,8 @@ async fn bad_cluster_commands_change_nothing() {
         let output = cluster.fails(1, arguments);
         assert!(output.contains(error), "{arguments:?}: {output:?} should contain {error:?}");
     }
+    cluster.ok(1, &["cluster", "add", "2", &own]);
+    cluster.ok(1, &["cluster", "promote", "2"]);
     let prompted = cluster.run(2, &["cluster", "remove", "3"]);
     let output = String::from_utf8_lossy(&prompted.stderr).to_string();
     assert!(output.contains("the cluster tolerates no failure") && output.contains("[y/n]"), "{output}");

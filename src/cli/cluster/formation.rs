@@ -1,4 +1,4 @@
-//! The commands for replicas that are pods of a StatefulSet.
+//! The commands for servers that get their replica IDs from the cluster.
 
 use super::data_dir::check_data_dir_owner;
 use crate::cli::context::Context;
@@ -64,8 +64,10 @@ fn invalid(name: &str, value: &str, error: impl std::fmt::Display) -> Error {
 pub(super) fn bootstrap(context: &mut Context<'_>) -> Result<(), Error> {
     let config = load_config(context)?;
     match config.cluster.stateful_set.as_ref().map(|set| set.ordinal) {
-        None => return Err(Error::message("cluster.stateful_set is not set: use \"setup\" to create a cluster")),
-        Some(0) => {}
+        None if config.cluster.servers.is_none() => {
+            return Err(Error::message("cluster.servers is not set: use \"setup\" to create a cluster"));
+        }
+        None | Some(0) => {}
         Some(ordinal) => return Err(Error::message(format!("this is pod {ordinal}: run the command in pod 0"))),
     }
     if has_data(&config.data_dir) {
@@ -74,11 +76,25 @@ pub(super) fn bootstrap(context: &mut Context<'_>) -> Result<(), Error> {
     check_data_dir_owner(&config.data_dir)?;
     context.require_confirmation("Do you want to create a cluster with no users or nodes?")?;
     formation::allow_bootstrap(&config.data_dir).map_err(|error| unwritable(&config, &error))?;
-    let line = "Pod 0 will create the cluster as soon as all pods respond that they are empty";
+    let line = "The cluster will be created as soon as all servers respond that they are empty";
     context.show(line, &json!({ "Result": line }))
 }
 
-/// Makes a running pod without a quorum restart and recover the cluster.
+/// Returns the address at which the other replicas reach this server.
+pub(super) async fn peer_address(config: &Config) -> Result<String, Error> {
+    let servers = config.cluster.servers.as_ref().filter(|servers| servers.finds_own_address);
+    let Some((servers, listen)) = servers.zip(config.cluster.listen_addr) else {
+        return Ok(config.cluster.advertise_addr.clone());
+    };
+    formation::own_address(servers, listen, &config.data_dir).await.map_err(|error| Error::message(error.to_string()))
+}
+
+/// Returns true if the replica ID is in the data directory instead of the configuration.
+pub(super) fn is_automatic(config: &Config) -> bool {
+    config.cluster.is_automatic() || formation::has_left(&config.data_dir)
+}
+
+/// Makes a running server without a quorum restart and recover the cluster.
 pub(super) fn request_recovery(
     context: &mut Context<'_>,
     config: &Config,
@@ -86,15 +102,15 @@ pub(super) fn request_recovery(
     is_production: bool,
 ) -> Result<(), Error> {
     context.eprintln(&format!(
-        "Plan: this pod restarts, and replica {id} becomes a new cluster that the other pods join.\nLost: any changes \
-         that only the other replicas had. The pod does not recover if it finds a quorum or a pod with newer data."
+        "Plan: this server restarts, and replica {id} becomes a new cluster that the other servers join.\nLost: any changes \
+         that only the other replicas had. The server does not recover if it finds a quorum or a replica with newer data."
     ));
     context.require_confirmation(&format!(
-        "Only continue if the other volumes are permanently lost. Create a new cluster from replica {id}?"
+        "Only continue if the other replicas are permanently lost. Create a new cluster from replica {id}?"
     ))?;
     let status = production::choose(context, is_production);
     formation::request_recovery(&config.data_dir, status).map_err(|error| unwritable(config, &error))?;
-    let line = "Recovery requested. The pod will restart and log the result";
+    let line = "Recovery requested. The server will restart and log the result";
     let text = line.to_owned() + &production::reminder(status, &context.invocation());
     context.show(text, &json!({ "Result": line }))
 }

@@ -19,7 +19,7 @@ pub(super) async fn run(context: &mut Context<'_>, is_production: bool) -> Resul
     let config = quorumscale_config::load(context.globals.config.as_deref(), &context.environment)
         .map_err(|error| Error::message(format!("loading configuration: {error}")))?
         .config;
-    let running = running_pod(context, &config).await?;
+    let running = running_replica(context, &config).await?;
     check_data_dir_owner(&config.data_dir)?;
     if let Some(id) = running {
         let status: Value = context.client()?.call("reading the data format", V1::getCluster).await?;
@@ -28,15 +28,15 @@ pub(super) async fn run(context: &mut Context<'_>, is_production: bool) -> Resul
         }
         return formation::request_recovery(context, &config, id, is_production);
     }
-    let stored = match config.cluster.stateful_set {
-        Some(_) => stored_id(&config.data_dir).map_err(|error| Error::message(error.to_string()))?,
-        None => None,
+    let stored = match formation::is_automatic(&config) {
+        true => stored_id(&config.data_dir).map_err(|error| Error::message(error.to_string()))?,
+        false => None,
     };
     let id = stored.map_or(config.cluster.id, |id| id.0);
     let survivor = Survivors {
         id: ReplicaId(id),
         data_dir: config.data_dir.clone(),
-        address: config.cluster.advertise_addr.clone(),
+        address: formation::peer_address(&config).await?,
         secret_path: config.cluster.secret_path.clone(),
         previous_secret_path: config.cluster.previous_secret_path.clone(),
     };
@@ -60,9 +60,11 @@ pub(super) async fn run(context: &mut Context<'_>, is_production: bool) -> Resul
     };
     let (cluster, copy) =
         recovery.with_status(status).run().await.map_err(|error| Error::message(error.to_string()))?;
-    let next = match config.cluster.stateful_set {
-        Some(_) => "start this pod, and the others join it".into(),
-        None => format!("start replica {id}, then run \"{} cluster invite\" for each new server", context.invocation()),
+    let next = match config.cluster.is_automatic() {
+        true => "start this server, and the others join it".into(),
+        false => {
+            format!("start replica {id}, then run \"{} cluster invite\" for each new server", context.invocation())
+        }
     };
     let line =
         format!("Recovered as cluster {cluster}; the previous data was saved in {}. Next: {next}", copy.display());
@@ -70,20 +72,20 @@ pub(super) async fn run(context: &mut Context<'_>, is_production: bool) -> Resul
     context.show(line, &json!({ "cluster_id": cluster, "copy": copy, "plan": plan, "status": status }))
 }
 
-/// Returns the replica's ID if it is a pod that runs without a quorum, or `None` if the server is stopped. Any other
+/// Returns the replica's ID if it has automatic membership and no quorum, or `None` if the server is stopped. Any other
 /// running server is an error, because its status is more up to date than its data directory.
-async fn running_pod(context: &Context<'_>, config: &quorumscale_config::Config) -> Result<Option<u64>, Error> {
+async fn running_replica(context: &Context<'_>, config: &quorumscale_config::Config) -> Result<Option<u64>, Error> {
     if std::os::unix::net::UnixStream::connect(&config.unix_socket).is_err() {
         return Ok(None);
     }
     let Ok(status) = get_status(&context.client()?).await else { return Ok(None) };
-    if config.cluster.stateful_set.is_some() && !can_write(&status) {
+    if formation::is_automatic(config) && !can_write(&status) {
         return Ok(Some(status.answered_by));
     }
     let id = config.cluster.id;
     let healthy_ids: Vec<String> = status.members.iter().filter(|m| m.healthy).map(|m| m.id.to_string()).collect();
     Err(Error::message(match can_write(&status) {
-        true if config.cluster.stateful_set.is_some() => "the cluster has a quorum: there is nothing to recover".into(),
+        true if config.cluster.is_automatic() => "the cluster has a quorum: there is nothing to recover".into(),
         true => format!(
             "the cluster has a quorum (replicas {}): there is nothing to recover. To replace a failed replica, use \
              \"{1} cluster remove\" and \"{1} cluster add\"",

@@ -58,7 +58,7 @@ enum Command {
     /// from the configuration. Afterward, add the other replicas with empty data directories and the same secret. On a
     /// new machine, use "setup --restore" instead, which also writes the configuration and starts the server.
     ///
-    /// In a StatefulSet, run the command in one of the waiting pods, and the others join it.
+    /// With cluster.servers or in a StatefulSet, run the command on one of the empty servers, and the others join it.
     ///
     /// FILE may also be - for standard input, which requires --force, or a directory or an s3:// URL as in
     /// "setup --restore".
@@ -170,7 +170,7 @@ async fn restore(
     let target = RestoreTarget {
         id: ReplicaId(config.cluster.id),
         data_dir: config.data_dir.clone(),
-        address: config.cluster.advertise_addr.clone(),
+        address: super::formation::peer_address(&config).await?,
         secret_path: config.cluster.secret_path.clone(),
     };
     let is_stdin = path.as_os_str() == "-";
@@ -210,9 +210,9 @@ async fn restore(
     let cluster = prepared.with_status(status).run().await.map_err(backup_error)?;
     // An earlier rehearsal's report would let `setup --rehearse` replace this cluster.
     _ = std::fs::remove_file(config.data_dir.join(production::REPORT_FILE));
-    let line = match config.cluster.stateful_set {
-        Some(_) => format!("Restored as cluster {cluster}. This pod now starts with that data, and the others join it"),
-        None => format!(
+    let line = match config.cluster.is_automatic() {
+        true => format!("Restored as cluster {cluster}. This server starts with that data, and the others join it"),
+        false => format!(
             "Restored as cluster {cluster}. Next: start this replica. Then start the others with empty data \
              directories and the same secret, and for each one run \"{0} cluster add ID ADDRESS\" and \"{0} cluster \
              promote ID\"",

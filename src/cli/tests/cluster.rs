@@ -311,6 +311,8 @@ fn remove_shows_outcome_and_confirms() {
     assert_eq!(fake.requests()[2].line, "DELETE /api/v1/cluster/member/3");
     let output = call("cluster remove 9 --force").at(&fake);
     assert_eq!(output, fails("replica 9 not found; run \"cluster members\" to see all replicas"));
+    let output = call("cluster remove 9").at(&serving(&ClusterStatus { removed: vec![9], ..three(true) }));
+    assert_eq!((output.code, output.out.as_str()), (0, "Replica 9 was already removed\n"));
     let output = call("cluster remove 2").at(&serving(&three(false)));
     assert!(output.err.contains("2 voters, 1 of them healthy: the cluster would have NO QUORUM"), "{}", output.err);
 }

@@ -1,21 +1,23 @@
-//! Calls other pods, whichever replica IDs they have.
+//! Calls other servers, whichever replica IDs they have.
 
 use super::PeerAddress;
+use super::addresses::AddressError;
 use super::size::MAX_REPLICAS;
 use super::survey::Survey;
 use crate::keys::secret::Secrets;
 use crate::peer::{ANY_REPLICA, PeerTls, TlsError, connect_once, is_other_secret};
 use crate::wire::{self, PodsClient, grpc};
 use futures::future::join_all;
-use quorumscale_state::ReplicaId;
+use quorumscale_state::{COMMAND_FORMAT, ReplicaId};
+use std::collections::BTreeSet;
 use std::time::Duration;
 use tonic::transport::Channel;
 use tonic::{Response, Status};
 
-/// The timeout for a call that a pod answers from memory.
+/// The timeout for a call that a server answers from memory.
 const CALL_TIMEOUT: Duration = Duration::from_secs(3);
-/// The timeout for a claim, which involves a few writes.
-const CLAIM_TIMEOUT: Duration = Duration::from_secs(20);
+/// The timeout for a claim, which involves a survey and a few writes.
+const CLAIM_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Why a call failed.
 #[derive(Debug, thiserror::Error)]
@@ -27,82 +29,120 @@ pub enum CallError {
     /// A host name can resolve to an IP address that another pod has taken over.
     #[error("{address} currently leads to pod {found}")]
     OtherPod { address: String, found: u64 },
+    #[error(transparent)]
+    Address(AddressError),
     #[error("{}", .0.message())]
     Failed(Box<Status>),
 }
 
-/// A client for all pods. Each call opens its own connection, so it reaches the process that has the address now.
-pub struct PodClient {
-    addresses: PeerAddress,
-    /// One certificate for each secret, because a pod may accept only one of them during a rotation.
+/// A client for all servers. Each call opens its own connection, so it reaches the process that has the address now.
+pub struct Client {
+    /// One certificate for each secret, because a server may accept only one of them during a rotation.
     certificates: Vec<PeerTls>,
 }
 
-impl PodClient {
-    pub fn new(addresses: &PeerAddress, secrets: &Secrets) -> Result<Self, TlsError> {
+impl Client {
+    pub fn new(secrets: &Secrets) -> Result<Self, TlsError> {
         let certificate = |(slot, _)| PeerTls::new(secrets, ANY_REPLICA).inspect(|tls| tls.present(slot));
-        Ok(Self {
-            addresses: addresses.clone(),
-            certificates: secrets.all().map(certificate).collect::<Result<_, _>>()?,
-        })
+        Ok(Self { certificates: secrets.all().map(certificate).collect::<Result<_, _>>()? })
+    }
+
+    /// Asks the servers at `seeds`, and all members that they know, to describe themselves. `own` describes the caller.
+    pub async fn survey_servers(&self, seeds: &[String], own: wire::Pod) -> Survey {
+        let mut survey = Survey::of(own);
+        loop {
+            let missing = unasked(&survey, seeds);
+            if missing.is_empty() {
+                return survey;
+            }
+            let calls: Vec<_> = missing.iter().map(|address| self.describe(address)).collect();
+            let responses = join_all(calls).await;
+            survey.responses.extend(missing.into_iter().zip(responses));
+        }
     }
 
     /// Asks every other pod to describe itself. `own` describes the calling pod.
-    pub async fn survey(&self, own: wire::Pod) -> Survey {
-        let mut survey = Survey::default();
+    pub async fn survey_pods(&self, addresses: &PeerAddress, own: wire::Pod) -> Survey {
         let size = own.replicas;
-        survey.pods.insert(own.ordinal, Ok(own));
-        self.complete(survey, size, None).await
+        self.complete(addresses, Survey::of(own), size, None).await
     }
 
     /// Announces a number of replicas to every pod, or withdraws the announcement with 0. Contacts at least the first
     /// `size` pods.
-    pub async fn announce(&self, size: u64, replicas: u64) -> Survey {
-        self.complete(Survey::default(), size, Some(replicas)).await
+    pub async fn announce(&self, addresses: &PeerAddress, size: u64, replicas: u64) -> Survey {
+        self.complete(addresses, Survey::default(), size, Some(replicas)).await
     }
 
     /// Calls the first `size` pods, and any others that the responses mention.
-    async fn complete(&self, mut survey: Survey, size: u64, announcement: Option<u64>) -> Survey {
+    async fn complete(&self, addresses: &PeerAddress, mut survey: Survey, size: u64, announced: Option<u64>) -> Survey {
         loop {
             let extent = size.max(survey.extent()).min(MAX_REPLICAS);
-            let missing: Vec<u64> = (0..extent).filter(|ordinal| !survey.pods.contains_key(ordinal)).collect();
+            let missing: Vec<u64> = (0..extent).filter(|n| !survey.responses.contains_key(&addresses.of(*n))).collect();
             if missing.is_empty() {
                 return survey;
             }
-            let calls: Vec<_> = missing.iter().map(|ordinal| self.describe(*ordinal, announcement)).collect();
-            survey.pods.extend(missing.into_iter().zip(join_all(calls).await));
+            let calls: Vec<_> = missing.iter().map(|n| self.describe_pod(addresses, *n, announced)).collect();
+            let responses = join_all(calls).await;
+            survey.responses.extend(missing.into_iter().map(|n| addresses.of(n)).zip(responses));
         }
     }
 
-    async fn describe(&self, ordinal: u64, announcement: Option<u64>) -> Result<wire::Pod, CallError> {
-        let request = move |mut client: PodsClient<Channel>| async move {
-            match announcement {
-                Some(replicas) => client.resize(wire::ResizeRequest { replicas }).await,
-                None => client.describe(wire::DescribePodRequest {}).await,
+    pub async fn describe(&self, address: &str) -> Result<wire::Pod, CallError> {
+        let request =
+            |mut client: PodsClient<Channel>| async move { client.describe(wire::DescribePodRequest {}).await };
+        self.call(address, CALL_TIMEOUT, request).await
+    }
+
+    async fn describe_pod(
+        &self,
+        addresses: &PeerAddress,
+        ordinal: u64,
+        announcement: Option<u64>,
+    ) -> Result<wire::Pod, CallError> {
+        let address = addresses.of(ordinal);
+        let pod = match announcement {
+            Some(replicas) => {
+                let request = move |mut client: PodsClient<Channel>| async move {
+                    client.resize(wire::ResizeRequest { replicas }).await
+                };
+                self.call(&address, CALL_TIMEOUT, request).await?
             }
+            None => self.describe(&address).await?,
         };
-        let pod = self.call(ordinal, CALL_TIMEOUT, request).await?;
-        match pod.ordinal == ordinal {
-            true => Ok(pod),
-            false => Err(CallError::OtherPod { address: self.addresses.of(ordinal), found: pod.ordinal }),
+        if pod.ordinal != ordinal {
+            return Err(CallError::OtherPod { address, found: pod.ordinal });
         }
+        // Release 0.5 sends no addresses.
+        let member_addresses = pod.members.iter().map(|id| addresses.of(ReplicaId(*id).pod_ordinal())).collect();
+        Ok(wire::Pod { address, member_addresses, ..pod })
     }
 
-    /// Claims an ID from the leader's pod. The caller may use the ID only if this succeeds.
-    pub async fn claim(&self, leader: u64, replica: ReplicaId) -> Result<(), CallError> {
-        let request = move |mut client: PodsClient<Channel>| async move {
-            client.claim(wire::ClaimRequest { replica: replica.0 }).await
+    /// Claims a pod's next ID from the leader. The caller may use the ID only if this succeeds.
+    pub async fn claim_id(&self, leader: &wire::Pod, replica: ReplicaId) -> Result<ReplicaId, CallError> {
+        self.claim(leader, wire::ClaimRequest { replica: replica.0, ..Default::default() }).await.map(|_| replica)
+    }
+
+    /// Asks the leader to add the empty server at `address`, and returns the ID that the leader has chosen.
+    pub async fn claim_address(&self, leader: &wire::Pod, address: &str) -> Result<ReplicaId, CallError> {
+        let claim = wire::ClaimRequest { replica: 0, address: address.to_owned(), command_format: COMMAND_FORMAT };
+        self.claim(leader, claim).await.map(|response| ReplicaId(response.replica))
+    }
+
+    async fn claim(&self, leader: &wire::Pod, claim: wire::ClaimRequest) -> Result<wire::ClaimResponse, CallError> {
+        let request = move |mut client: PodsClient<Channel>| {
+            let claim = claim.clone();
+            async move { client.claim(claim).await }
         };
-        self.call(leader, CLAIM_TIMEOUT, request).await.map(drop)
+        self.call(&leader.address, CLAIM_TIMEOUT, request).await
     }
 
     async fn call<T, F: Future<Output = Result<Response<T>, Status>>>(
         &self,
-        ordinal: u64,
+        address: &str,
         time_limit: Duration,
         request: impl Fn(PodsClient<Channel>) -> F,
     ) -> Result<T, CallError> {
-        let address = self.addresses.of(ordinal);
+        let address = address.to_owned();
         let unreachable = |reason: String| CallError::Unreachable { address: address.clone(), reason };
         let mut error = CallError::OtherSecret(address.clone());
         for tls in &self.certificates {
@@ -116,7 +156,7 @@ impl PodClient {
             };
             error = match tokio::time::timeout(time_limit, request(PodsClient(grpc::Client::new(channel)))).await {
                 Ok(Ok(response)) => return Ok(response.into_inner()),
-                // A status that the pod sent has no source. A rejected certificate shows up as a broken connection.
+                // A status that the server sent has no source. A rejected certificate shows up as a broken connection.
                 Ok(Err(status)) if std::error::Error::source(&status).is_none() => {
                     return Err(CallError::Failed(Box::new(status)));
                 }
@@ -126,4 +166,10 @@ impl PodClient {
         }
         Err(error)
     }
+}
+
+/// Returns the seeds and the members' addresses that the survey has not called yet.
+fn unasked(survey: &Survey, seeds: &[String]) -> BTreeSet<String> {
+    let mentioned = survey.replicas().flat_map(|replica| &replica.member_addresses);
+    seeds.iter().chain(mentioned).filter(|address| !survey.responses.contains_key(*address)).cloned().collect()
 }

@@ -1,35 +1,40 @@
-//! Automatic membership for the pods of a StatefulSet, which share one configuration and may lose their volumes.
+//! Automatic membership for servers that share one configuration and may lose their disks.
 //!
-//! A pod has a fixed *ordinal* and address. Its replica ID belongs to its volume: the ID is stored only in the same
-//! database as the vote and the log, and a pod with an empty volume has no ID and runs no Raft instance. The pod
-//! *claims* a new ID from the leader (`join`). The leader then removes the pod's previous replica, adds the new one as
-//! a learner, and promotes it when it has caught up (`reconcile`).
+//! The `roster` lists the servers: the entries of `cluster.servers`, the addresses of a DNS name, or the pods of a
+//! StatefulSet. A replica ID belongs to a data directory, not to a server: the ID is stored only in the same database
+//! as the vote and the log, and an empty server has no ID and runs no Raft instance. It asks the others to describe
+//! themselves (`survey`), and then creates the cluster, waits (`decide`), or *claims* a new ID from the leader (`join`).
+//! The leader removes the server's previous replica, adds the new one as a learner (`admit`), and promotes it when it has
+//! caught up (`reconcile`). Every replica accepts claims, even if it has its own ID from `cluster.id`.
 //!
 //! # Why this is safe
 //!
 //! 1. **No replica forgets a vote or an entry.** A claim is a replicated command that succeeds at most once for each
-//!    ID, and a pod uses an ID only if its own claim succeeded. Each ID therefore has at most one volume. To Raft, a
-//!    lost volume is a replica that stays down. Certificates name the ID, so the pod's new replica never receives
-//!    calls that are meant for the old one. A pod that crashes before it has stored anything claims another ID.
-//! 2. **Only a quorum changes the membership.** Every step is an ordinary Raft membership change, derived from the
-//!    replicated state, so a new leader continues where the previous one stopped. If a majority of the volumes is
-//!    lost, no claim succeeds, and the empty pods wait for an administrator.
-//! 3. **No empty cluster replaces one that has data.** Only pod 0 creates a cluster, and only if every other pod
-//!    responds that it is empty. A pod that doesn't respond may have data. If all volumes are empty, the pods cannot
-//!    distinguish a first start from a total loss, so pod 0 also needs permission: a deadline that has not passed, or
-//!    [`allow_bootstrap`].
-//! 4. **A restart removes no member.** The leader removes a member only if its pod has claimed a newer ID, or if its
-//!    ordinal is beyond the number of replicas. It never removes a member for not responding, and removes a voter only
-//!    if a majority of the remaining voters respond.
-//! 5. **A pod gives up only data that the cluster no longer counts on**: its replica was removed or replaced, its
-//!    cluster was replaced by a recovered one, or the store has neither a vote nor a log entry.
+//!    ID, and a server uses an ID only if its own claim succeeded. Each ID therefore has at most one store. To Raft, a
+//!    lost store is a replica that stays down. Certificates name the ID, so the new replica never receives calls that
+//!    are meant for the old one. A server that crashes before it has stored anything claims another ID.
+//! 2. **Only a quorum changes the membership.** Every step is an ordinary Raft membership change. A new leader continues
+//!    from the replicated state, or the server repeats its claim. If a majority of the stores is lost, no claim
+//!    succeeds, and the empty servers wait for an administrator.
+//! 3. **No empty cluster replaces one that has data.** Only the first server of the roster creates a cluster, and only
+//!    if every other one responds that it is empty and has the same roster. A server that doesn't respond may have data.
+//!    If all are empty, a first start looks like a total loss. Servers with signs of an earlier cluster, and pods after
+//!    their deadline, therefore wait for [`allow_bootstrap`].
+//! 4. **A restart removes no member.** The leader removes a member only if another server has claimed its place, or if
+//!    it is a pod beyond the number of replicas. It never removes a member just for not responding, and removes a voter
+//!    only if a majority of the remaining voters respond.
+//! 5. **A server gives up only data that the cluster no longer counts on**: its replica was removed or replaced, a
+//!    confirmed copy has replaced its cluster, or the store has neither a vote nor a log entry.
+//! 6. **Servers join the current copy.** An empty server doesn't join an unconfirmed copy, or one of an earlier
+//!    generation, while a replica of a cluster with a higher rank responds.
 //!
 //! # Operation
 //!
-//! A replica ID belongs to a volume, not to a pod. Pods 0, 1 and 2 start as replicas 1, 2 and 3. Each time a pod joins
-//! with an empty volume, its ID increases by 10, so pod 2 becomes replica 13 and then replica 23. The pod keeps its
-//! name, its peer address and its relay region. If you set `cluster.preferred_leader`, update it after that pod has
-//! rejoined.
+//! The first three servers start as replicas 1, 2 and 3. Each time a server joins with an empty disk, its ID increases
+//! by 10, so replica 3 becomes 13 and then 23. The last digit, minus one, is the *ordinal*. If you set
+//! `cluster.preferred_leader`, update it after that server has rejoined.
+//!
+//! A pod's ordinal is that in its name. It keeps its name, its peer address and its relay region.
 //!
 //! - **Growing.** Each new pod joins like a pod that lost its volume. If the pod still has a volume from an earlier
 //!   time, it first moves that data to `previous-replica` in `data_dir`. You can delete that directory.
@@ -42,11 +47,15 @@
 //! all be running and must be a majority, as in a change from five replicas to three. Without the hook, a change from
 //! three replicas to one loses the quorum until you change the number back.
 
+mod addresses;
+mod admit;
 mod client;
+mod decide;
 mod join;
 mod member;
 mod reconcile;
 mod resize;
+mod roster;
 mod service;
 mod size;
 mod survey;
@@ -54,13 +63,15 @@ mod survey;
 mod tests;
 mod volume;
 
+pub use addresses::{AddressError, own_address};
 pub(crate) use join::join;
 pub(crate) use member::Member;
+pub use quorumscale_cluster_types::servers::Servers;
 pub use quorumscale_cluster_types::stateful_set::{InvalidPeerAddress, PeerAddress, StatefulSet, is_host_port};
 pub use resize::{ResizeError, resize};
 pub(crate) use service::PodService;
 pub use size::{InvalidSize, MAX_REPLICAS, parse_size};
-pub use volume::{allow_bootstrap, request_recovery, stored_id};
+pub use volume::{PREVIOUS, allow_bootstrap, has_left, request_recovery, request_rejoin, stored_id};
 
 use crate::{Cluster, Options, RunningReplica, StartError};
 use std::sync::Arc;
@@ -68,20 +79,25 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 impl Cluster {
-    /// Starts a replica like [`Cluster::start`]. While a pod waits to join its cluster, `waiting` holds the reason, and
+    /// Starts a replica like [`Cluster::start`]. While a server waits to join its cluster, `waiting` holds the reason, and
     /// the future can be dropped because no store is open.
-    pub async fn start_pod(options: Options, waiting: &watch::Sender<Option<String>>) -> Result<Self, StartError> {
+    pub async fn start_waiting(options: Options, waiting: &watch::Sender<Option<String>>) -> Result<Self, StartError> {
         let replica = crate::replica::start::start_reporting(options, waiting).await?;
         Ok(Self { replica: Arc::new(RunningReplica::new(replica)), scope: None, caller: None, is_prepaid: false })
     }
 
-    /// Returns true if this replica is a pod that is not a voter yet. It becomes one after it has caught up.
+    /// Returns true if this replica has claimed its ID and is not a voter yet. It becomes one after it has caught up.
     pub fn is_joining(&self) -> bool {
         let node = &self.replica.node;
-        node.options().stateful_set.is_some() && !node.members().get(&node.id()).is_some_and(|(_, voter)| *voter)
+        node.options().is_automatic() && !node.members().get(&node.id()).is_some_and(|(_, voter)| *voter)
     }
 
-    /// Returns a token that is canceled when this pod has to restart, for example to rejoin after it was removed.
+    /// Returns the `HOST:PORT` at which the other replicas reach this one.
+    pub fn advertised_address(&self) -> &str {
+        &self.replica.node.options().advertise_addr
+    }
+
+    /// Returns a token that is canceled when this server has to restart, for example to rejoin after it was removed.
     pub fn restart_requested(&self) -> CancellationToken {
         self.replica.restart.clone()
     }

@@ -1,7 +1,7 @@
 //! Prepares a change of the number of replicas, so that departing pods leave the quorum before they are stopped.
 
 use super::PeerAddress;
-use super::client::PodClient;
+use super::client::Client;
 use super::survey::Survey;
 use crate::SecretError;
 use crate::keys::secret::Secrets;
@@ -37,15 +37,15 @@ pub async fn resize(
     time_limit: Duration,
 ) -> Result<(), ResizeError> {
     let secrets = Secrets::load_existing(secret_path, None)?;
-    let client = PodClient::new(addresses, &secrets).map_err(|error| ResizeError::Tls(error.to_string()))?;
+    let client = Client::new(&secrets).map_err(|error| ResizeError::Tls(error.to_string()))?;
     let started_at = Instant::now();
     loop {
         // Repeating the announcement also reaches pods that have restarted.
-        let survey = client.announce(size, size).await;
+        let survey = client.announce(addresses, size, size).await;
         match check(&survey, size) {
             Ok(()) => return Ok(()),
             Err(error) if started_at.elapsed() >= time_limit => {
-                client.announce(size.max(survey.extent()), 0).await;
+                client.announce(addresses, size.max(survey.extent()), 0).await;
                 return Err(error);
             }
             Err(_) => tokio::time::sleep(POLL_INTERVAL).await,
@@ -62,7 +62,7 @@ fn check(survey: &Survey, size: u64) -> Result<(), ResizeError> {
             Err(ResizeError::Blocked(format!("they leave when each of the first {size} pods has a voter")))
         }
         Some(leader) => Err(ResizeError::Blocked(leader.obstacle.clone())),
-        None if survey.pods.values().all(Result::is_err) => {
+        None if survey.responses.values().all(Result::is_err) => {
             Err(ResizeError::Unreachable(survey.failures().unwrap_or_default()))
         }
         // Growing needs no leader, and may bring back the missing voters.

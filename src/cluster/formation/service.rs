@@ -1,31 +1,29 @@
-//! Serves calls from other pods and from `cluster resize`.
+//! Serves calls from other servers and from `cluster resize`.
 
 use super::member::Member;
-use super::size::{InvalidSize, MAX_REPLICAS, Size};
+use super::roster::Roster;
+use super::size::{InvalidSize, MAX_REPLICAS};
 use crate::wire;
-use quorumscale_state::ReplicaId;
 use std::sync::{Arc, Weak};
 use tonic::{Request, Response, Status};
 
 /// The gRPC service. The references are weak, so a connection that outlives its listener gets no outdated responses.
 pub enum PodService {
-    Empty { ordinal: u64, size: Weak<Size> },
+    Empty(Weak<Roster>),
     Member(Weak<Member>),
 }
 
 impl PodService {
     fn pod(&self) -> Result<wire::Pod, Status> {
         match self {
-            Self::Empty { ordinal, size } => {
-                Ok(wire::Pod { ordinal: *ordinal, replicas: upgrade(size)?.get(), ..wire::Pod::default() })
-            }
+            Self::Empty(roster) => Ok(upgrade(roster)?.describe_empty()),
             Self::Member(member) => Ok(upgrade(member)?.describe()),
         }
     }
 }
 
 fn upgrade<T>(weak: &Weak<T>) -> Result<Arc<T>, Status> {
-    weak.upgrade().ok_or_else(|| Status::unavailable("the pod is starting or stopping"))
+    weak.upgrade().ok_or_else(|| Status::unavailable("the server is starting or stopping"))
 }
 
 #[tonic::async_trait]
@@ -35,10 +33,10 @@ impl wire::Pods for PodService {
     }
 
     async fn claim(&self, request: Request<wire::ClaimRequest>) -> Result<Response<wire::ClaimResponse>, Status> {
-        let Self::Member(member) = self else { return Err(Status::failed_precondition("the pod has no data")) };
-        let claimed = upgrade(member)?.claim(ReplicaId(request.get_ref().replica)).await;
-        claimed.map_err(|error| Status::failed_precondition(error.to_string()))?;
-        Ok(Response::new(wire::ClaimResponse {}))
+        let Self::Member(member) = self else { return Err(Status::failed_precondition("the server has no data")) };
+        let claimed = upgrade(member)?.claim(request.get_ref()).await;
+        let replica = claimed.map_err(|error| Status::failed_precondition(error.to_string()))?;
+        Ok(Response::new(wire::ClaimResponse { replica: replica.0 }))
     }
 
     async fn resize(&self, request: Request<wire::ResizeRequest>) -> Result<Response<wire::Pod>, Status> {
@@ -46,11 +44,12 @@ impl wire::Pods for PodService {
         if replicas > MAX_REPLICAS {
             return Err(Status::invalid_argument(InvalidSize.to_string()));
         }
-        let announced = (replicas != 0).then_some(replicas);
-        match self {
-            Self::Empty { size, .. } => upgrade(size)?.announce(announced),
-            Self::Member(member) => upgrade(member)?.size.announce(announced),
-        }
+        let roster = match self {
+            Self::Empty(roster) => upgrade(roster)?,
+            Self::Member(member) => upgrade(member)?.roster.clone(),
+        };
+        let (_, size) = roster.pods().ok_or_else(|| Status::failed_precondition("the server is not a pod"))?;
+        size.announce((replicas != 0).then_some(replicas));
         self.pod().map(Response::new)
     }
 }

@@ -1,8 +1,9 @@
 //! Tests with several pods in one process, with real sockets, TLS and disks.
 
 mod decisions;
+mod servers;
 
-use super::client::PodClient;
+use super::client::Client;
 use super::*;
 use crate::keys::secret::Secrets;
 use crate::store::Store;
@@ -22,6 +23,8 @@ struct Pods {
     addresses: PeerAddress,
     bootstrap_until: Option<Time>,
     previous_secret: bool,
+    /// If set, the servers have this many entries in `cluster.servers` instead of being pods.
+    listed: Option<u64>,
     running: BTreeMap<u64, RunningPod>,
 }
 
@@ -41,6 +44,7 @@ impl Pods {
             addresses: format!("127.{a}.{b}.1{{ordinal}}:27946").parse().unwrap(),
             bootstrap_until: Some(Time::now() + Duration::from_secs(3600)),
             previous_secret: false,
+            listed: None,
             running: BTreeMap::new(),
         };
         Secrets::load(&pods.path("secret"), None).unwrap();
@@ -50,11 +54,14 @@ impl Pods {
 
     /// Starts a cluster that has the user alice. The deadline for a bootstrap has not passed.
     async fn started(size: u64) -> Self {
-        let mut pods = Self::new(size);
-        (0..size).for_each(|ordinal| pods.start(ordinal));
-        pods.wait_for_voters(&(1..=size).collect::<Vec<_>>()).await;
-        create(&pods.at(0), "alice").await;
-        pods
+        Self::new(size).form(size).await
+    }
+
+    async fn form(mut self, size: u64) -> Self {
+        (0..size).for_each(|ordinal| self.start(ordinal));
+        self.wait_for_voters(&(1..=size).collect::<Vec<_>>()).await;
+        create(&self.at(0), "alice").await;
+        self
     }
 
     fn path(&self, name: &str) -> PathBuf {
@@ -77,10 +84,15 @@ impl Pods {
             replicas_path: self.path("replicas"),
             bootstrap_until: self.bootstrap_until,
         };
+        let servers = self.listed.map(|count| {
+            let entries: Vec<String> = (0..count).map(|n| self.addresses.of(n)).collect();
+            Servers { expected: entries.len(), entries, finds_own_address: ordinal < count }
+        });
         Options {
             listen_addr: Some(self.addresses.of(ordinal).parse().unwrap()),
             advertise_addr: self.addresses.of(ordinal),
-            stateful_set: Some(set),
+            stateful_set: servers.is_none().then_some(set),
+            servers,
             secret_path: self.path("secret"),
             previous_secret_path: self.previous_secret.then(|| self.path("secret.previous")),
             // Long enough for a busy machine.
@@ -162,17 +174,18 @@ impl Pods {
         resize(&self.addresses, &self.path("secret"), size, time_limit).await
     }
 
-    fn client(&self, secret: &str) -> PodClient {
-        PodClient::new(&self.addresses, &Secrets::load(&self.path(secret), None).unwrap()).unwrap()
+    fn client(&self, secret: &str) -> Client {
+        Client::new(&Secrets::load(&self.path(secret), None).unwrap()).unwrap()
     }
 
     /// Claims the next ID of a stopped pod, as the pod would just before it crashes.
     async fn claim(&self, ordinal: u64, id: u64) {
         let (client, started_at) = (self.client("secret"), std::time::Instant::now());
         loop {
-            let survey = client.survey(wire::Pod { ordinal, replicas: 3, ..wire::Pod::default() }).await;
+            let own = wire::Pod { ordinal, replicas: 3, address: self.addresses.of(ordinal), ..wire::Pod::default() };
+            let survey = client.survey_pods(&self.addresses, own).await;
             if let Some(leader) = survey.leader()
-                && client.claim(leader.ordinal, ReplicaId(id)).await.is_ok()
+                && client.claim_id(leader, ReplicaId(id)).await.is_ok()
             {
                 return;
             }
@@ -205,7 +218,7 @@ async fn run_pod(
             waiting.subscribe().wait_for(Option::is_some).await.map(drop).unwrap();
         };
         let cluster = tokio::select! {
-            cluster = Cluster::start_pod(options.clone(), &waiting) => cluster.unwrap(),
+            cluster = Cluster::start_waiting(options.clone(), &waiting) => cluster.unwrap(),
             () = stopped_while_waiting => return,
         };
         running.send_replace(Some(cluster.clone()));
@@ -390,7 +403,8 @@ async fn invalid_claims_and_restarts_change_no_member() {
     let leader = pods.leader().await;
     let follower = (leader + 1) % 3;
     let refusal = async |pods: &Pods, secret, id| {
-        pods.client(secret).claim(pods.leader().await, ReplicaId(id)).await.unwrap_err().to_string()
+        let leader = wire::Pod { address: pods.addresses.of(pods.leader().await), ..wire::Pod::default() };
+        pods.client(secret).claim_id(&leader, ReplicaId(id)).await.unwrap_err().to_string()
     };
     assert!(refusal(&pods, "secret", follower + 11).await.contains("is still running"));
     assert!(refusal(&pods, "secret", 4).await.contains("the number of replicas is 3"));

@@ -35,14 +35,12 @@ pub use applicant::{Applicant, JoinError};
 pub(super) use issue::Issuer;
 pub use issue::{InvitationRequest, IssuedInvitation};
 pub use message::Welcome;
+pub use quorumscale_cluster_types::servers::PEER_PORT;
 pub(super) use reception::{InvitationService, Reception};
 pub use token::{Token, TokenError};
 
 /// The ALPN protocol that an applicant requests instead of HTTP/2.
 pub const ALPN: &[u8] = b"quorumscale-join/1";
-
-/// The default port for peers.
-pub const PEER_PORT: u16 = 7946;
 
 /// Returns the port of a `host:port` address.
 fn port_of(address: &str) -> &str {

@@ -258,7 +258,14 @@ impl MembershipChanges {
         }
     }
 
-    async fn add_here(&self, metrics: &Metrics, id: ReplicaId, address: String) -> MembershipOutcome {
+    /// Adds a learner that has not started yet, if this replica is the leader.
+    pub async fn add_unstarted_here(&self, id: ReplicaId, address: &str) -> MembershipOutcome {
+        self.check_addable(&self.node.metrics(), id, address)?;
+        let added = self.node.raft().add_learner(id.0, BasicNode::new(address), false);
+        Ok(committed(added).await?.map(|_| id))
+    }
+
+    fn check_addable(&self, metrics: &Metrics, id: ReplicaId, address: &str) -> Result<(), Refusal> {
         if self.node.options().listen_addr.is_none() {
             return Err(Refusal::NotListening { leader: self.node.id(), id });
         }
@@ -266,14 +273,23 @@ impl MembershipChanges {
         if self.node.feed().removed().contains(&id) {
             return Err(Refusal::Reused { id });
         }
-        if membership.voter_ids().any(|voter| voter == id.0) {
-            return Err(Refusal::AlreadyVoter { id });
-        }
         if let Some(node) = membership.get_node(&id.0).filter(|node| node.addr != address) {
-            return Err(Refusal::LearnerElsewhere { id, address: node.addr.clone() });
+            let address = node.addr.clone();
+            return Err(match membership.voter_ids().any(|voter| voter == id.0) {
+                true => Refusal::VoterElsewhere { id, address },
+                false => Refusal::LearnerElsewhere { id, address },
+            });
         }
-        if let Some((other, _)) = membership.nodes().find(|(other, node)| **other != id.0 && node.addr == address) {
-            return Err(Refusal::AddressInUse { address, other: ReplicaId(*other) });
+        match membership.nodes().find(|(other, node)| **other != id.0 && node.addr == address) {
+            Some((other, _)) => Err(Refusal::AddressInUse { address: address.to_owned(), other: ReplicaId(*other) }),
+            None => Ok(()),
+        }
+    }
+
+    async fn add_here(&self, metrics: &Metrics, id: ReplicaId, address: String) -> MembershipOutcome {
+        self.check_addable(metrics, id, &address)?;
+        if self.node.voters().contains(&id) {
+            return Ok(Ok(id));
         }
         self.probe(id, &address).await?;
         let added = self.node.raft().add_learner(id.0, BasicNode::new(&address), false);
@@ -341,8 +357,11 @@ impl MembershipChanges {
         }
         let membership = metrics.membership_config.membership();
         if membership.get_node(&id.0).is_none() {
+            if self.node.feed().removed().contains(&id) {
+                return Ok(Ok(id));
+            }
             // The replica was removed before, but that may not be recorded.
-            if !self.node.feed().removed().contains(&id) && self.node.feed().view().replica(id).is_some() {
+            if self.node.feed().view().replica(id).is_some() {
                 return self.record_removed(id).await;
             }
             return Err(Refusal::NotMember { id });

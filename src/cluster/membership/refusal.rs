@@ -28,8 +28,8 @@ pub enum Refusal {
     Automatic,
     #[error("ID {id} belonged to a replica that was removed: choose an ID that has never been used")]
     Reused { id: ReplicaId },
-    #[error("replica {id} is already a voter")]
-    AlreadyVoter { id: ReplicaId },
+    #[error("replica {id} is already a voter at {address}: choose an ID that has never been used")]
+    VoterElsewhere { id: ReplicaId, address: String },
     #[error("replica {id} is already a learner at {address}: remove it, or use that address")]
     LearnerElsewhere { id: ReplicaId, address: String },
     #[error("{address} is in use by replica {other}")]

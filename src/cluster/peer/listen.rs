@@ -64,20 +64,20 @@ impl Listener {
     }
 
     /// Serves connections until the future is dropped.
-    pub async fn serve(self, server: PeerService, checker: Checker, pods: Option<PodService>) {
+    pub async fn serve(self, server: PeerService, checker: Checker, pods: PodService) {
         self.serve_services(server.reception(), Some(service(server, checker)), pods).await;
     }
 
-    /// Serves a pod that has no replica yet, until the future is dropped.
-    pub async fn serve_empty_pod(self, pods: PodService) {
-        self.serve_services(InvitationService::new(Weak::new()), None, Some(pods)).await;
+    /// Serves a server that has no replica yet, until the future is dropped.
+    pub async fn serve_empty(self, pods: PodService) {
+        self.serve_services(InvitationService::new(Weak::new()), None, pods).await;
     }
 
     async fn serve_services(
         self,
         reception: InvitationService,
         peers: Option<InterceptedService<grpc::Server<dyn Peer>, Checker>>,
-        pods: Option<PodService>,
+        pods: PodService,
     ) {
         let (sender, accepted) = mpsc::channel(ACCEPT_QUEUE);
         let accept = accept(self.socket, (self.tls, reception), self.handshakes, self.relay, sender);
@@ -88,7 +88,7 @@ impl Listener {
             .initial_connection_window_size(CONNECTION_WINDOW)
             .http2_max_pending_accept_reset_streams(Some(MAX_PENDING_RESETS))
             .add_optional_service(peers)
-            .add_optional_service(pods.map(|pods| grpc::Server::<dyn Pods>(Arc::new(pods))))
+            .add_service(grpc::Server::<dyn Pods>(Arc::new(pods)))
             .serve_with_incoming(tokio_stream::wrappers::ReceiverStream::new(accepted));
         // Neither task is useful without the other.
         tokio::select! {

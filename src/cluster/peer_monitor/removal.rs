@@ -38,6 +38,13 @@ pub fn removal_notice(node: &RaftNode) -> String {
             node.id()
         );
     }
+    if node.options().servers.as_ref().is_some_and(|servers| !servers.entries.is_empty()) {
+        return format!(
+            "replica {} was removed from the cluster and no longer serves clients: stop this server; if it starts \
+             again while the leader has it in cluster.servers, it rejoins as a new replica",
+            node.id()
+        );
+    }
     format!(
         "replica {} was removed from the cluster and no longer serves clients: stop it and delete {}; the server can \
          rejoin as a new replica with a different cluster.id",

@@ -81,8 +81,8 @@ impl Bootstrap {
             return Ok(StartRole::Member);
         }
         let options = self.node.options();
-        if options.stateful_set.is_some() && options.initial_state == InitialState::Existing {
-            // The pod has claimed its ID, so the leader adds it.
+        if options.is_automatic() && options.initial_state == InitialState::Existing {
+            // The server has claimed its ID, so the leader adds it.
             return Ok(StartRole::Waiting);
         }
         let peers = &options.peers;

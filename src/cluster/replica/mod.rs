@@ -108,7 +108,7 @@ pub struct Replica {
     pub calls: CallHandlers,
     pub history_source: OnceLock<Arc<dyn HistorySource>>,
     pub relay_inbox: RelayInbox,
-    /// Canceled when a pod of a StatefulSet has to restart.
+    /// Canceled when the server has to restart.
     pub restart: CancellationToken,
 
     // Only needed to create the background tasks.

@@ -38,7 +38,7 @@ pub async fn start(options: Options) -> Result<Arc<Replica>, StartError> {
     start_reporting(options, &watch::Sender::new(None)).await
 }
 
-/// Starts a replica. A pod of a StatefulSet first determines its ID, and reports in `waiting` why that takes time.
+/// Starts a replica. A server without a configured ID first determines one, and reports in `waiting` why that takes time.
 pub fn start_reporting(
     options: Options,
     waiting: &watch::Sender<Option<String>>,
@@ -50,12 +50,7 @@ async fn join_and_start(
     mut options: Options,
     waiting: &watch::Sender<Option<String>>,
 ) -> Result<Arc<Replica>, StartError> {
-    let mut secret = SecretSlot::Current;
-    if let Some(set) = &options.stateful_set {
-        let identity = Box::pin(formation::join(&options, set, waiting)).await?;
-        (options.id, options.initial_state, secret) = (identity.id, identity.initial_state, identity.secret);
-        options.peers.clear();
-    }
+    let secret = Box::pin(formation::join(&mut options, waiting)).await?;
     let system = |what: &str| {
         let what = what.to_owned();
         move |source| StartError::System { what, source }
@@ -130,19 +125,16 @@ async fn assemble(options: Options, secret: SecretSlot, runtime: OwnRuntime) -> 
     let replica = build(options, (secrets, tls), links, (&store, machine, feed)).await?;
     replica.spawn(IdleTrim::new(&store, replica.node.feed()).run(replica.node.metronome()));
     replica.own(ShutdownHandles { runtime, store });
-    let set = replica.node.options().stateful_set.as_ref();
-    let pod = set.map(|set| Member::new(&replica, set)).transpose().inspect_err(|_| replica.abandon())?.map(Arc::new);
     if let Some(listener) = listener {
+        let member = Arc::new(Member::new(&replica).inspect_err(|_| replica.abandon())?);
         // A leader sends the entries that this replica has missed while the rest of the server is still starting.
         replica.node.feed().stall.allow_waiting();
-        let pods = pod.as_ref().map(|pod| PodService::Member(Arc::downgrade(pod)));
+        let pods = PodService::Member(Arc::downgrade(&member));
         let checker = Checker { own: id, feed: replica.node.feed().clone() };
         // Peers can't reach this replica if the task fails, so the process exits.
         let serving = listener.with_relay(replica.relay_inbox.clone()).serve(PeerService::new(&replica), checker, pods);
         replica.spawn(supervised_until(replica.node.stopping().clone(), serving));
-    }
-    if let Some(pod) = pod {
-        replica.spawn(pod.run());
+        replica.spawn(member.run());
     }
     run(&replica).await?;
     Ok(replica)

@@ -48,6 +48,9 @@ pub struct ClusterStatus {
     /// The members that store the data and vote, but serve no clients (`cluster.witness`).
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub witnesses: Vec<u64>,
+    /// The IDs of the replicas that have been removed. They are never used again.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub removed: Vec<u64>,
     /// Set while elections are frequent: how many there were, and the remedy.
     #[serde(default)]
     pub unstable: Option<String>,

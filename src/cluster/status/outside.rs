@@ -27,7 +27,7 @@ pub fn outside(node: &RaftNode, quorum: &Quorum, reach: &Reachability, responses
             ))
         }
         Some(_) => None,
-        None if node.options().stateful_set.is_some() => {
+        None if node.options().is_automatic() => {
             Some(format!("replica {} is waiting for the leader to add it: check again in a few seconds", node.id()))
         }
         None if members.is_empty() => awaited(node, responses, others().find(|response| response.initialized)),

@@ -138,6 +138,7 @@ impl StatusReporter {
             members: list,
             client_access: self.client_access.lock().unwrap_or_else(PoisonError::into_inner).clone(),
             preferred_leader: self.local.preferred_leader(),
+            removed: self.node.feed().removed().iter().map(|id| id.0).collect(),
             witnesses: members.keys().filter(|id| self.node.is_witness(**id)).map(|id| id.0).collect(),
             unstable: crate::raft::election_history::instability(responses),
             pods: self.pods(members.keys().copied()),

@@ -134,6 +134,7 @@ impl Cluster {
             client_access: None,
             preferred_leader: None,
             witnesses: Vec::new(),
+            removed: Vec::new(),
             unstable: None,
             pods: Vec::new(),
         })

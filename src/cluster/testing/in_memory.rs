@@ -100,6 +100,7 @@ impl Options {
             heartbeat_interval: Self::HEARTBEAT_INTERVAL,
             initial_state: InitialState::New,
             stateful_set: None,
+            servers: None,
             autopilot: Autopilot::default(),
             election_timeout: Self::ELECTION_TIMEOUT,
             fixed_election_timeout: false,

@@ -200,6 +200,13 @@ async fn new_replica_catches_up_by_snapshot() {
     create(replicas.at(4), "afterwards").await;
     assert_eq!(replicas.at(4).linearizable().await.unwrap().users().count(), 151);
 
+    // Each change can be repeated.
+    replicas.at(4).add(ReplicaId(4), replicas.address(4)).await.unwrap();
+    replicas.at(4).promote(ReplicaId(4)).await.unwrap();
+    replicas.at(4).remove(ReplicaId(leader)).await.unwrap();
+    assert_eq!(replicas.at(4).status().await.removed, [leader]);
+    assert!(replicas.at(4).remove(ReplicaId(9)).await.is_err());
+
     let error = replicas.at(4).add(ReplicaId(leader), replicas.address(leader)).await.unwrap_err().to_string();
     assert!(error.contains("was removed"), "{error}");
     let gone = if new_leader == 4 { rest.iter().copied().find(|id| *id != 4 && *id != old) } else { Some(new_leader) };

@@ -6,6 +6,7 @@
 pub mod backup;
 mod errors;
 mod membership;
+pub mod servers;
 pub mod stateful_set;
 
 pub use errors::*;

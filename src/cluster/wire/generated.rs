@@ -1187,7 +1187,7 @@ pub struct DescribePodRequest {}
 pub struct Pod {
     #[prost(uint64, tag = "1")]
     pub ordinal: u64,
-    /// The number of replicas that the StatefulSet should have, according to this pod.
+    /// The number of replicas that the StatefulSet should have, according to this pod. 0 on any other server.
     #[prost(uint64, tag = "2")]
     pub replicas: u64,
     /// The pod's replica ID, or 0 if its volume is empty. In that case, the following fields are empty too.
@@ -1223,15 +1223,46 @@ pub struct Pod {
     /// Leader only: why the membership does not match the StatefulSet yet.
     #[prost(string, tag = "14")]
     pub obstacle: ::prost::alloc::string::String,
+    /// The peer address that this server advertises. Like the following fields, it was added in 0.6.0.
+    #[prost(string, tag = "15")]
+    pub address: ::prost::alloc::string::String,
+    /// The peer address of each member, in the same order.
+    #[prost(string, repeated, tag = "16")]
+    pub member_addresses: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// The addresses in this server's `cluster.servers`, even if it is empty.
+    #[prost(string, repeated, tag = "17")]
+    pub listed: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Empty servers only: whether there are signs of an earlier cluster.
+    #[prost(bool, tag = "18")]
+    pub had_data: bool,
+    /// Empty servers only: whether an administrator has permitted a new cluster.
+    #[prost(bool, tag = "19")]
+    pub may_create: bool,
+    /// Whether the cluster is a copy that has not been confirmed as production.
+    #[prost(bool, tag = "20")]
+    pub unconfirmed: bool,
+    /// The cluster's generation, or 0 if it has none.
+    #[prost(uint64, tag = "21")]
+    pub generation: u64,
 }
-#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ClaimRequest {
     /// The ID that follows the newest one of the caller's pod.
     #[prost(uint64, tag = "1")]
     pub replica: u64,
+    /// Set instead by a server that is not a pod: its peer address. The leader then chooses the ID.
+    #[prost(string, tag = "2")]
+    pub address: ::prost::alloc::string::String,
+    /// The newest command format that such a server can apply.
+    #[prost(uint32, tag = "3")]
+    pub command_format: u32,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct ClaimResponse {}
+pub struct ClaimResponse {
+    /// The assigned ID. Release 0.5 leaves it out.
+    #[prost(uint64, tag = "1")]
+    pub replica: u64,
+}
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ResizeRequest {
     /// The new number of replicas, or 0 to withdraw an announcement.

@@ -24,15 +24,23 @@ pub(super) fn cluster(
     tls: bool,
 ) -> ClusterConfig {
     let stateful_set = super::stateful_set::stateful_set(reader);
-    let default_id = stateful_set.as_ref().map_or(1, |set| ReplicaId::next_of_pod(set.ordinal, None).0);
+    let servers = super::servers::servers(reader);
+    let (assigned_id, found_address) = reader.identity.clone().unzip();
+    let pod_id = stateful_set.as_ref().map(|set| ReplicaId::next_of_pod(set.ordinal, None).0);
+    let default_id = assigned_id.or(pod_id).unwrap_or(1);
     let id = reader.find(key::CLUSTER_ID).unwrap_or(default_id);
     let peers = peers(reader);
     let own = match &stateful_set {
         Some(set) => Some(set.peer_address.of(set.ordinal)),
         None => peers.iter().find(|peer| peer.id == id).map(|peer| peer.address.clone()),
     };
-    let listen_addr = listen_addr(reader, &peers, own.as_deref());
-    let advertise_addr = advertise_addr(reader, listen_addr, own);
+    let default_listener = servers.as_ref().map(super::servers::default_listener);
+    let listen_addr = listen_addr(reader, &peers, default_listener.as_deref().or(own.as_deref()));
+    let known_address = match servers.as_ref().is_some_and(|servers| servers.finds_own_address) {
+        true => found_address,
+        false => Some(advertise_addr(reader, listen_addr, own)),
+    };
+    let peer_ip = known_address.as_ref().and_then(|address| address.parse().ok()).map(|own: SocketAddr| own.ip());
     let timing = super::timing::configured(reader);
     let (heartbeat_interval, election_timeout) = super::timing::timing(reader, timing);
     // Behind a TLS-terminating proxy, clients cannot dial the listen address directly.
@@ -40,20 +48,24 @@ pub(super) fn cluster(
     let client_access = super::client_access::client_access(reader, main_listener.ip());
     // The virtual IP moves between replicas, so it is not this replica's address.
     let own_address = match server_url.ip() {
-        Some(ip) if client_access.virtual_ip == Some(ip) => advertise_addr.parse().ok().map(|own: SocketAddr| own.ip()),
+        Some(ip) if client_access.virtual_ip == Some(ip) => peer_ip,
+        // The servers share server_url, so an address in it may belong to another one.
+        _ if servers.is_some() => clients_dial.and_then(|ip| if ip.is_unspecified() { peer_ip } else { Some(ip) }),
         in_url => in_url.or(clients_dial.filter(|ip| !ip.is_unspecified())),
     };
+    let has_peers = peers.len() > 1 || stateful_set.is_some() || assigned_id.is_some();
     let secret_path = reader.path("cluster.secret_path").unwrap_or_else(|| data_dir.join("secret"));
     ClusterConfig {
         id,
         listen_addr,
         secret_path: secret_path.clone(),
         previous_secret_path: reader.path("cluster.previous_secret_path"),
-        client_addresses: client_addresses(reader, own_address, peers.len() > 1 || stateful_set.is_some()),
-        advertise_addr,
+        client_addresses: client_addresses(reader, own_address, has_peers),
+        advertise_addr: known_address.unwrap_or_else(|| PLACEHOLDER_ADDRESS.into()),
         peers,
         initial_state: initial_state(reader),
         stateful_set,
+        servers,
         heartbeat_interval,
         election_timeout,
         timing,
@@ -170,7 +182,8 @@ fn listen_addr(reader: &mut Reader, peers: &[Peer], own: Option<&str>) -> Option
     let is_alone = peers.is_empty() && own.is_none();
     if let Some(given) = reader.listen_addr("cluster.listen_addr") {
         if given.is_none() && !is_alone {
-            let key = if peers.is_empty() { "cluster.stateful_set" } else { "cluster.peers" };
+            let automatic = if reader.is_set("cluster.servers") { "cluster.servers" } else { "cluster.stateful_set" };
+            let key = if peers.is_empty() { automatic } else { "cluster.peers" };
             let reason = format!("must be an address such as 0.0.0.0:7946 when {key} is set");
             reader.problem("cluster.listen_addr", "", reason);
         }

@@ -104,7 +104,8 @@ fn public_addresses(reader: &mut Reader, default: &[IpAddr]) -> Vec<IpAddr> {
 /// Returns this replica's entries in the tailnet-wide list of addresses, if it has any.
 fn assigned_addresses(reader: &mut Reader) -> Option<Vec<IpAddr>> {
     const KEY: &str = "funnel.addresses";
-    let own_id: Option<u64> = reader.given("cluster.id").map_or(Some(1), |(id, _)| id.display().parse().ok());
+    let default_id = reader.identity.as_ref().map_or(1, |(id, _)| *id);
+    let own_id: Option<u64> = reader.given("cluster.id").map_or(Some(default_id), |(id, _)| id.display().parse().ok());
     let mut addresses = Vec::new();
     for entry in reader.list(KEY) {
         let (replica, address) = entry.split_once('=').map_or((None, entry.as_str()), |(id, ip)| (Some(id), ip));

@@ -17,6 +17,7 @@ mod oidc;
 mod outbound;
 mod recordings;
 pub(super) mod rfc2136;
+mod servers;
 mod smtp;
 mod stateful_set;
 mod timing;
@@ -38,6 +39,10 @@ pub(super) fn config(reader: &mut Reader, source: Source, root: bool) -> Config 
     let server_url = general::server_url(reader, listen_addr, tls.is_some());
     tls::check_name(reader, tls.as_ref(), &server_url);
     let cluster = cluster::cluster(reader, &data_dir, listen_addr, &server_url, tls.is_some());
+    let is_usable = |address: &std::net::IpAddr| servers::suits_clients(*address, server_url.is_https());
+    let has_listed_address = cluster.servers.is_some() && cluster.client_addresses.iter().all(is_usable);
+    // Until a server in `cluster.servers` has found its address, there is nothing to warn about.
+    let has_identity = reader.identity.is_some();
     let derp = derp::derp(
         reader,
         &derp::RelayDefaults {
@@ -46,10 +51,11 @@ pub(super) fn config(reader: &mut Reader, source: Source, root: bool) -> Config 
             server_url: &server_url,
             tls: tls.is_some(),
             replica: cluster.id,
-            is_single_replica: cluster.peers.len() < 2 && cluster.stateful_set.is_none(),
+            is_single_replica: cluster.peers.len() < 2 && cluster.stateful_set.is_none() && !has_identity,
             // Don't pass on a guessed address, because clients would have no other way to reach the relay.
             client_addresses: match reader.is_set("cluster.client_addresses")
                 || cluster.client_access.virtual_ip.is_some()
+                || has_listed_address
             {
                 true => &cluster.client_addresses,
                 false => &[],
@@ -135,6 +141,9 @@ pub(super) fn summary(config: &Config) -> Vec<String> {
 fn membership(cluster: &ClusterConfig) -> String {
     if let Some(set) = &cluster.stateful_set {
         return format!("pod {} of a StatefulSet", set.ordinal);
+    }
+    if let Some(servers) = &cluster.servers {
+        return format!("one of the servers at {}", servers.entries.join(", "));
     }
     let (id, count) = (cluster.id, cluster.peers.len());
     let is_listed = cluster.peers.iter().any(|peer| peer.id == id);

@@ -58,6 +58,6 @@ fn check_other_keys(reader: &mut Reader) {
     }
 }
 
-fn has_value(reader: &Reader, key: &str) -> bool {
+pub(super) fn has_value(reader: &Reader, key: &str) -> bool {
     reader.given(key).is_some_and(|(value, _)| !value.display().is_empty())
 }

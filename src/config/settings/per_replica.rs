@@ -179,14 +179,24 @@ declare! {
         "An existing Noise private key, such as Headscale's, to import when the cluster is created.",
         example("noise_private.key"), in_headscale();
 
-    CLUSTER_ID: Number = "cluster.id", Derived("1, unless cluster.stateful_set assigns the ID"),
+    CLUSTER_SERVERS: List = "cluster.servers", Unset,
+        "The HOST or HOST:PORT of every server, or a single DNS name that has an address for each. The servers then \
+         form a cluster, join it and replace their predecessors automatically, in place of id and peers. The default \
+         port is 7946.",
+        example("192.0.2.1");
+    CLUSTER_BOOTSTRAP_EXPECT: Number = "cluster.bootstrap_expect",
+        Derived("3 for a DNS name, otherwise the length of cluster.servers"),
+        "How many servers cluster.servers must have before they form a new cluster.",
+        at_least(1), example("3");
+    CLUSTER_ID: Number = "cluster.id", Derived("1, unless cluster.servers or cluster.stateful_set is set"),
         "This replica's ID, which must be unique in the cluster.",
         at_least(1), example("1");
-    CLUSTER_LISTEN_ADDR: ListenAddr = "cluster.listen_addr", Derived("this replica's address in cluster.peers"),
+    CLUSTER_LISTEN_ADDR: ListenAddr = "cluster.listen_addr",
+        Derived("this replica's address in cluster.peers, or the wildcard address with cluster.servers"),
         "The address on which this replica listens for other replicas.",
         example("192.0.2.1:7946");
     CLUSTER_ADVERTISE_ADDR: Text = "cluster.advertise_addr",
-        Derived("this replica's address in cluster.peers, otherwise cluster.listen_addr"),
+        Derived("this replica's address in cluster.servers or cluster.peers, otherwise cluster.listen_addr"),
         "The HOST:PORT at which other replicas reach this one.",
         example("192.0.2.1:7946");
     CLUSTER_PEERS: Structure = "cluster.peers", Unset,
@@ -198,7 +208,7 @@ declare! {
     CLUSTER_INITIAL_STATE: Text = "cluster.initial_state", Value("new"),
         "How the replica starts if data_dir is empty. With \"new\", it creates a cluster. With \"existing\", it \
          assumes that its data was lost, and exits with recovery instructions. Set \"existing\" after the first \
-         start, as \"setup\" does.";
+         start, as \"setup\" does. With cluster.servers, \"existing\" only prevents a new cluster.";
     CLUSTER_STATEFUL_SET_POD_NAME: Text = "cluster.stateful_set.pod_name", Unset,
         "The name of this pod, which ends in its ordinal. Enables automatic membership for the pods of a \
          StatefulSet, in place of id, peers, advertise_addr and initial_state.",
@@ -220,7 +230,8 @@ declare! {
     CLUSTER_PREVIOUS_SECRET_PATH: Path = "cluster.previous_secret_path", Unset,
         "The file with the previous secret, which is also accepted during a rotation.",
         example("secret.previous");
-    CLUSTER_CLIENT_ADDRESSES: List = "cluster.client_addresses", Derived("the IP address in server_url or listen_addr"),
+    CLUSTER_CLIENT_ADDRESSES: List = "cluster.client_addresses",
+        Derived("the IP address in server_url or listen_addr, or this server's entry in cluster.servers"),
         "The IP addresses at which clients reach this replica.",
         example("192.0.2.1");
     CLUSTER_WITNESS: Boolean = "cluster.witness", Value("false"),

@@ -71,6 +71,14 @@ impl Source {
         Ok(load::load(self.file(), &environment)?.config)
     }
 
+    /// Builds the configuration of a server in `cluster.servers` that has found its replica ID and its peer address.
+    /// Several defaults are derived from them.
+    pub fn with_identity(&self, id: u64, address: &str) -> Resolved {
+        let mut reader = self.reader().clone();
+        reader.identity = Some((id, address.to_owned()));
+        Self::new(&reader, self.file(), &self.0.environment).build(reader)
+    }
+
     pub(crate) fn reader(&self) -> &Reader {
         &self.0.reader
     }

@@ -176,6 +176,7 @@ fn only_local_keys_are_outside_the_catalog() {
         "data_dir import_on_start noise.private_key_path policy.mode policy.path dns.challenge_command log. cli.",
         // Needed before the replica can read the cluster's settings.
         "cluster.id cluster.listen_addr cluster.advertise_addr cluster.peers cluster.initial_state \
+         cluster.servers cluster.bootstrap_expect \
          cluster.stateful_set. cluster.secret_path cluster.previous_secret_path cluster.heartbeat_interval \
          cluster.election_timeout_ oidc.only_start_if_oidc_is_available",
         // The host's network.

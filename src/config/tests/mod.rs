@@ -12,6 +12,7 @@ mod lookup;
 mod new_replica;
 mod oidc;
 mod sections;
+mod servers;
 mod stateful_set;
 
 use super::{Config, Environment, Notice, load};

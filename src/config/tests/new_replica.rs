@@ -77,6 +77,15 @@ fn joiner_inherits_shared_keys_only() {
     assert_eq!(relay.listener, RelayListener::Own(([0; 4], 8443).into()));
 }
 
+#[test]
+fn server_that_joins_a_listed_cluster_has_no_id() {
+    let shared = "server_url: http://hs.example.com\ncluster: {servers: [192.0.2.1, 192.0.2.2, 192.0.2.3]}\n";
+    let new = NewReplica { peers: vec![Peer { id: 1, address: "192.0.2.1:7946".into() }], ..replica(4, "192.0.2.4") };
+    let cluster = loaded(&new.joining_file("join", shared, "192.0.2.1".parse().ok()).unwrap()).cluster;
+    assert_eq!((cluster.servers.unwrap().entries.len(), cluster.advertise_addr.as_str()), (3, "192.0.2.4:7946"));
+    assert_eq!((cluster.peers, cluster.initial_state), (vec![], quorumscale_cluster_types::InitialState::Existing));
+}
+
 /// Returns the configuration of 10.0.0.2 after it joins through the member at 10.0.0.1.
 fn joined(shared: &str) -> Config {
     let peers = vec![Peer { id: 1, address: "10.0.0.1:7946".into() }];

@@ -60,6 +60,7 @@ fn built_in(by: &str) -> Option<(&'static str, Option<&'static str>)> {
     Some(match by {
         "a cluster operator" => ("A cluster operator", Some("Default tailnet")),
         "another tailnet" => ("Another tailnet", Some("Sharing")),
+        "automatic membership" => ("Automatic membership", None),
         "autopilot" => ("Autopilot", None),
         "settings" => ("The role mapping", None),
         "setup" => ("Setup", None),

@@ -1,0 +1,121 @@
+//! The servers that should be members, according to the configuration.
+
+use super::addresses::{self, AddressError};
+use super::client::{CallError, Client};
+use super::decide::{self, Obstacle};
+use super::size::{Size, SizeError};
+use super::survey::Survey;
+use super::{Servers, StatefulSet, volume};
+use crate::wire::Pod;
+use crate::{InitialState, NEW_CLUSTER, Options};
+use quorumscale_state::Time;
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+/// This server's view of which servers exist.
+pub struct Roster {
+    own_address: String,
+    data_dir: PathBuf,
+    source: Source,
+}
+
+enum Source {
+    Pods(StatefulSet, Arc<Size>),
+    Servers(List),
+}
+
+struct List {
+    /// Empty for a replica that has its ID from `cluster.id`.
+    servers: Servers,
+    /// The result of the last successful lookup.
+    listed: Mutex<Vec<String>>,
+    /// Other addresses at which there may be members.
+    known: Vec<String>,
+    initial_state: InitialState,
+}
+
+impl List {
+    fn listed(&self) -> MutexGuard<'_, Vec<String>> {
+        self.listed.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Roster {
+    pub fn new(options: &Options) -> Result<Self, SizeError> {
+        let source = match &options.stateful_set {
+            Some(set) => Source::Pods(set.clone(), Arc::new(Size::open(&set.replicas_path)?)),
+            None => {
+                let mut known = volume::former_members(&options.data_dir);
+                known.extend(options.peers.iter().map(|(_, address)| address.clone()));
+                let servers = options.servers.clone().unwrap_or_default();
+                Source::Servers(List { servers, listed: Mutex::default(), known, initial_state: options.initial_state })
+            }
+        };
+        Ok(Self { own_address: options.advertise_addr.clone(), data_dir: options.data_dir.clone(), source })
+    }
+
+    /// Returns the StatefulSet and its number of replicas, if this server is a pod.
+    pub fn pods(&self) -> Option<(&StatefulSet, &Arc<Size>)> {
+        match &self.source {
+            Source::Pods(set, size) => Some((set, size)),
+            Source::Servers(_) => None,
+        }
+    }
+
+    /// Resolves `cluster.servers` again. Keeps the previous addresses if that fails.
+    pub async fn resolve(&self) -> Result<(), AddressError> {
+        if let Source::Servers(list) = &self.source {
+            let listed = addresses::listed(&list.servers).await?;
+            *list.listed() = listed;
+        }
+        Ok(())
+    }
+
+    /// Returns the part of this server's description that comes from its configuration.
+    pub fn describe(&self) -> Pod {
+        let own = Pod { address: self.own_address.clone(), ..Pod::default() };
+        match &self.source {
+            Source::Pods(set, size) => Pod { ordinal: set.ordinal, replicas: size.get(), ..own },
+            Source::Servers(list) => Pod { listed: list.listed().clone(), ..own },
+        }
+    }
+
+    /// Describes this server while it has no replica.
+    pub fn describe_empty(&self) -> Pod {
+        let had_data = match &self.source {
+            // Pods have a deadline instead.
+            Source::Pods(..) => false,
+            Source::Servers(list) => list.initial_state == InitialState::Existing || volume::had_data(&self.data_dir),
+        };
+        Pod { had_data, may_create: self.data_dir.join(NEW_CLUSTER).exists(), ..self.describe() }
+    }
+
+    /// Asks all other servers to describe themselves. `own` describes this one.
+    pub async fn survey(&self, client: &Client, own: Pod) -> Survey {
+        let list = match &self.source {
+            Source::Pods(set, _) => return client.survey_pods(&set.peer_address, own).await,
+            Source::Servers(list) => list,
+        };
+        let resolved = self.resolve().await;
+        let listed = list.listed().clone();
+        let seeds = [listed.as_slice(), list.known.as_slice()].concat();
+        let mut survey = client.survey_servers(&seeds, Pod { listed, ..own }).await;
+        // The name may have more servers by now, so it counts as one that doesn't respond.
+        if let Err(error) = resolved {
+            survey.responses.insert(list.servers.entries.concat(), Err(CallError::Address(error)));
+        }
+        survey
+    }
+
+    /// Checks whether this server is the one to create the cluster, provided that all servers are empty.
+    #[allow(clippy::disallowed_methods, reason = "there is no cluster yet")]
+    pub fn check_founder(&self, survey: &Survey) -> Result<(), Obstacle> {
+        match &self.source {
+            Source::Pods(set, _) => {
+                let is_in_time = set.bootstrap_until.is_some_and(|until| Time::now() < until);
+                decide::check_founding_pod(set.ordinal, is_in_time || self.data_dir.join(NEW_CLUSTER).exists())
+            }
+            Source::Servers(list) => decide::check_founding_server(&self.own_address, list.servers.expected, survey),
+        }
+    }
+}

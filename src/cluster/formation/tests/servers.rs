@@ -1,0 +1,88 @@
+//! Tests of servers that find each other through `cluster.servers`.
+
+use super::*;
+use crate::testing::TestReplicas;
+
+fn listing(count: u64) -> Pods {
+    Pods { listed: Some(count), ..Pods::new(count) }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn servers_form_grow_and_replace_their_predecessors() {
+    let mut servers = listing(3).form(3).await;
+    servers.lose_volume(0).await;
+    servers.start(0);
+    servers.wait_for_voters(&[11, 2, 3]).await;
+    servers.assert_has_alice(0).await;
+    // The running servers still have the shorter list.
+    servers.listed = Some(4);
+    servers.start(3);
+    servers.wait_for_voters(&[11, 2, 3, 4]).await;
+    servers.assert_has_alice(3).await;
+    servers.stop_all().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn empty_majority_waits_for_the_server_with_data() {
+    let mut servers = listing(3).form(3).await;
+    servers.assert_has_alice(2).await;
+    servers.stop_all().await;
+    for number in [0, 1] {
+        servers.lose_volume(number).await;
+        servers.start(number);
+    }
+    servers.wait_for_reason(0, "the others might").await;
+    servers.start(2);
+    servers.wait_for_reason(0, &format!("cluster recover\" on {}", servers.addresses.of(2))).await;
+    request_recovery(&servers.volume(2), CopyStatus::Confirmed).unwrap();
+    servers.wait_for_voters(&[11, 12, 3]).await;
+    servers.assert_has_alice(0).await;
+    servers.stop_all().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn signs_of_an_earlier_cluster_require_permission() {
+    let mut servers = listing(3);
+    std::fs::create_dir_all(servers.volume(1).join("backups/saved")).unwrap();
+    (0..3).for_each(|number| servers.start(number));
+    servers.wait_for_reason(0, "belonged to a cluster before").await;
+    allow_bootstrap(&servers.volume(2)).unwrap();
+    servers.wait_for_voters(&[1, 2, 3]).await;
+    assert!(!servers.volume(2).join(crate::NEW_CLUSTER).exists(), "the permission should be used up");
+    servers.stop_all().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn removed_server_stays_out_until_it_restarts() {
+    let mut servers = listing(3).form(3).await;
+    servers.at(0).remove(ReplicaId(3)).await.unwrap();
+    eventually("replica 3 has noticed", || servers.get(2).is_some_and(|it| it.is_removed())).await;
+    // A pod would have restarted by now.
+    tokio::time::sleep(Duration::from_secs(3)).await;
+    assert_eq!(servers.at(2).id(), ReplicaId(3));
+    servers.stop(2).await;
+    servers.start(2);
+    servers.wait_for_voters(&[1, 2, 13]).await;
+    assert!(servers.volume(2).join(PREVIOUS).join("store").exists());
+    servers.stop_all().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn replica_with_a_configured_id_rejoins_on_request() {
+    let mut replicas = TestReplicas::three().await;
+    create(replicas.at(1), "alice").await;
+    replicas.stop(3).await;
+    request_rejoin(&replicas.data_dir(3), &[replicas.address(1)]).unwrap();
+    // The second start must find the new ID in the store.
+    for _ in 0..2 {
+        let rejoined = tokio::time::timeout(TIMEOUT, Cluster::start(replicas.options(3))).await.unwrap().unwrap();
+        let has_new_voters = || rejoined.replica.node.voters().into_iter().eq([1, 2, 13].map(ReplicaId));
+        eventually("replica 13 votes and has the data", || {
+            has_new_voters() && rejoined.view().user_by_name("alice").is_some()
+        })
+        .await;
+        assert_eq!(rejoined.id(), ReplicaId(13));
+        rejoined.shutdown().await;
+    }
+    replicas.stop_all().await;
+}
