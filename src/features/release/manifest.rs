@@ -128,3 +128,52 @@ pub(crate) fn sha256(mut contents: impl Read) -> io::Result<String> {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::testing::Publisher;
+
+    // Written by minisign 0.11.
+    const KEY: &str = "\
+untrusted comment: minisign public key 127809D560014258
+RWRYQgFg1Ql4Er7GUCJ+RnJdndScbWlRpgt5kz1MZ8MbQCjxzQuI1R/s
+";
+    const SUMS: &str = "\
+f70d1e60c58b7f39fd3bcfcef2b3557273fca45b1d64d568e86556ed7244fb69  install.sh
+78aa23c5758ef4676e6b16f757c3b2b48bb6274c081d19db2af8c6fa6e99ac16  quorumscale-0.6.0-linux-amd64.tar.gz
+806a5edcc008146d2750f2ae9dc3ce76fdb2817b54d358f6267daec1f147d8e5  quorumscale_0.6.0_amd64.deb
+61af79f254621ff5e97bb90922377ecf667ca6a230948e97810717732eb09fbb  release.pub
+";
+    const SIGNED: &str = "\
+untrusted comment: signature from minisign secret key
+RURYQgFg1Ql4Euh222N4FlDvqIF6BaTdqccanxO0Fdx+D8zo4Yfattzyo2tfPo6QMYqJ4X+xGDgywospYHZu0mOXj6TM6llPaw8=
+trusted comment: quorumscale 0.6.0
+bVrBX/VCeAmC4yL9ELvhkMonilf1OTms04TasmeLeUC1LVesY92kmx3FuFClPnSz6i98efAdMi7/bbIBHz6UDA==
+";
+
+    #[test]
+    fn verifies_minisigns_output_with_any_pinned_key() {
+        let keys = Keys::parse(&(Publisher::new(1).public_key() + KEY)).unwrap();
+        let manifest = Manifest::verify(&keys, SUMS.as_bytes(), SIGNED.as_bytes()).unwrap();
+        assert_eq!(manifest.version, Version::new(0, 6, 0));
+        assert_eq!((manifest.files.len(), manifest.files[0].name.as_str()), (4, "install.sh"));
+        assert!(manifest.check_not_older(&Version::new(0, 6, 0)).is_ok());
+        assert!(manifest.check_not_older(&Version::new(0, 10, 0)).is_err());
+    }
+
+    #[test]
+    fn package_is_the_only_match_without_a_directory() {
+        let (publisher, name) = (Publisher::new(1), Platform::Archive.file_name("0.7.0"));
+        let keys = Keys::parse(&publisher.public_key()).unwrap();
+        let find = |names: &[&str]| {
+            let checksums: String = names.iter().flat_map(|name| ["00  ", *name, "\n"]).collect();
+            let signature = publisher.sign(checksums.as_bytes(), "quorumscale 0.7.0");
+            let manifest = Manifest::verify(&keys, checksums.as_bytes(), signature.as_bytes()).unwrap();
+            manifest.package(Platform::Archive).ok().map(|package| package.name)
+        };
+        assert_eq!(find(&[Platform::Debian.file_name("0.7.0").as_str(), name.as_str()]), Some(name.clone()));
+        assert_eq!(find(&[Platform::Archive.file_name("0.8.0").as_str(), name.as_str()]), None);
+        assert_eq!(find(&[Platform::Archive.file_name("/../0.7.0").as_str()]), None);
+    }
+}
