@@ -24,6 +24,9 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 /// A large file can use up a minute's requests.
 const RATE_LIMIT_RETRIES: usize = 60;
 const RATE_LIMIT_DELAY: Duration = Duration::from_secs(1);
+/// The places of the secret in the responses for a webhook, an OAuth client, an auth key and an API key.
+const SECRET_FIELDS: [&str; 4] = ["/secret", "/key", "/preAuthKey/key", "/apiKey"];
+const UNCHANGED: &str = "\nNothing was changed.";
 
 #[derive(Debug, Args)]
 pub(super) struct Apply {
@@ -87,8 +90,6 @@ pub(super) async fn run(context: &mut Context<'_>, args: Apply) -> Result<(), Er
     context.show(format!("Applied {total} change{}.", if total == 1 { "" } else { "s" }), &show::summary(&plan))
 }
 
-const UNCHANGED: &str = "\nNothing was changed.";
-
 async fn request_plan(client: &Client, input: &Input) -> Result<ApplyPlan, Error> {
     let plan: ApplyPlan = client.send("planning the changes", V1::planTailnetFile, &input.body()).await?;
     if plan.problems.is_empty() {
@@ -137,7 +138,7 @@ async fn send_for_secret(client: &Client, request: &ApplyRequest, output: &Secre
     let result = send(client, request).await;
     match &result {
         Ok(response) => {
-            let secret = response["secret"].as_str().or(response["key"].as_str());
+            let secret = SECRET_FIELDS.into_iter().find_map(|field| response.pointer(field)?.as_str());
             output.write(&format!("{}\n", secret.ok_or_else(|| Error::message("the response has no secret"))?))?;
         }
         Err(error) if status(error).is_some_and(|status| status.is_client_error()) => output.restore(previous)?,

@@ -32,6 +32,10 @@ oauth_clients:
   - {name: dns, scopes: [dns], secret_output_file: client-secret}
 federated_identities:
   - {name: ci, issuer: 'https://ci.example.com', subject: 'job:deploy', scopes: [auth_keys], tags: ['tag:web']}
+auth_keys:
+  - {name: laptops, user: alice, reusable: true, expires: '2099-01-01T00:00:00Z', secret_output_file: auth-key}
+api_keys:
+  - {name: drift, role: auditor, expires: '2099-01-01T00:00:00Z', secret_output_file: api-key}
 ";
 
 fn everything(cluster: &Cluster) -> String {
@@ -88,6 +92,13 @@ async fn second_run_and_export_change_nothing_on_any_replica() {
     cluster.file("provider-secret", "another-secret\n");
     let (status, plan) = check(&cluster, 1, &file);
     assert!(status == Some(2) && plan.contains("oidc.client_secret: a secret changes"), "{plan}");
+
+    // An auditor can neither test guesses of a secret nor change anything.
+    let (key, url) = (std::fs::read_to_string(cluster.dir().join("api-key")).unwrap(), cluster.url(1));
+    let as_auditor = || cluster.run(1, &["apply", "--force", "-f", &file, "--server", &url, "--api-key", key.trim()]);
+    assert!(String::from_utf8_lossy(&as_auditor().stdout).contains("No changes"));
+    cluster.cli(1, "services update wiki --ports 80");
+    assert!(String::from_utf8_lossy(&as_auditor().stderr).contains("Nothing was changed"));
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -11,8 +11,8 @@ use std::io::{ErrorKind, Write};
 use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
-/// The beginnings of the secrets that the server generates. No other content is overwritten.
-const GENERATED: [&str; 2] = ["hskey-webhook-", quorumscale_admin::auth::CLIENT_PREFIX];
+/// The beginning of the secrets that the server generates. No other content is overwritten.
+const GENERATED: &str = "hskey-";
 
 pub(super) struct Input {
     path: PathBuf,
@@ -101,7 +101,7 @@ impl SecretOutput {
     /// Checks that the file can be written without losing anything but an earlier secret. Returns its content.
     pub fn check(&self) -> Result<Option<String>, Error> {
         let content = match text_file::read(&self.0) {
-            Ok(text) if text.is_empty() || GENERATED.iter().any(|start| text.starts_with(start)) => Some(text),
+            Ok(text) if text.is_empty() || text.starts_with(GENERATED) => Some(text),
             Ok(_) => return Err(self.error("it has other content")),
             Err(error) if error.kind() == ErrorKind::NotFound => None,
             Err(error) => return Err(self.error(error)),

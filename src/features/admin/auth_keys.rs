@@ -204,7 +204,7 @@ impl KeyExpiry {
 }
 
 /// Validates the description of an auth key, an OAuth client or a federated identity.
-pub(super) fn check_description(text: &str) -> Result<(), OperationError> {
+pub fn check_description(text: &str) -> Result<(), OperationError> {
     const MAX: usize = KeyNote::MAX_DESCRIPTION;
     if text.chars().count() <= MAX && !text.contains(char::is_control) {
         return Ok(());

@@ -27,6 +27,10 @@ pub(super) struct Document {
     pub oauth_clients: Entries<OauthClient>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub federated_identities: Entries<FederatedIdentity>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub auth_keys: Entries<AuthKey>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub api_keys: Entries<ApiKey>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub policy: Option<Spanned<String>>,
     #[serde(skip_serializing)]
@@ -127,6 +131,41 @@ pub(super) struct FederatedIdentity {
     pub scopes: Vec<String>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub tags: Vec<String>,
+}
+
+#[derive(Default, Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct AuthKey {
+    pub name: String,
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub description: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub user: Option<String>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub tags: Vec<String>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub reusable: bool,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub ephemeral: bool,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub preapproved: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub expires: Option<String>,
+    #[serde(skip_serializing)]
+    pub secret_output_file: Option<String>,
+}
+
+#[derive(Default, Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct ApiKey {
+    pub name: String,
+    pub role: String,
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub owner: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub expires: Option<String>,
+    #[serde(skip_serializing)]
+    pub secret_output_file: Option<String>,
 }
 
 impl Document {

@@ -1,7 +1,7 @@
 //! Writes the current state as a tailnet file.
 
 use super::document::{Document, unplaced};
-use super::{clients, dns, services, settings, users, webhooks};
+use super::{clients, dns, keys, services, settings, users, webhooks};
 use crate::Options;
 use quorumscale_admin::error::{ErrorKind, OperationError};
 use quorumscale_state::State as View;
@@ -17,6 +17,8 @@ pub(super) fn document(options: &Options, view: &View) -> Result<String, Operati
         webhooks: webhooks::export(view),
         oauth_clients: clients::export_clients(view),
         federated_identities: clients::export_identities(view),
+        auth_keys: keys::export_auth_keys(view),
+        api_keys: keys::export_api_keys(view),
         policy: view.policy().map(|policy| unplaced(policy.text.clone())),
         policy_file: None,
     };

@@ -11,6 +11,7 @@ mod clients;
 mod dns;
 mod document;
 mod export;
+mod keys;
 mod planner;
 mod policy;
 mod services;
@@ -99,7 +100,8 @@ fn make_plan(options: &Options, principal: &Principal, view: &View, input: &Plan
     dns::plan(&mut planner, &document.dns_records);
     webhooks::plan(&mut planner, &document.webhooks);
     clients::plan(&mut planner, &document);
-    users::remove(&mut planner, &unlisted_users);
+    keys::plan(&mut planner, &document);
+    users::remove(&mut planner, &unlisted_users, &document.auth_keys);
     let mut plan = planner.plan;
     if !plan.problems.is_empty() {
         plan.problems.sort_by_key(|problem| problem.line);

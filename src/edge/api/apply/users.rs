@@ -166,12 +166,22 @@ fn check_not_caller(planner: &Planner<'_>, id: UserId) -> Checked {
     }
 }
 
-pub(super) fn remove(planner: &mut Planner<'_>, ids: &[UserId]) {
+pub(super) fn remove(planner: &mut Planner<'_>, ids: &[UserId], auth_keys: &[Spanned<document::AuthKey>]) {
     let view = planner.current;
     for user in ids.iter().filter_map(|id| view.user(*id)) {
         let (id, subject) = (user.id, format!("user {}", user.name));
         planner.entry(0, &subject, |planner| {
             check_not_caller(planner, id)?;
+            if let Some(key) = auth_keys
+                .iter()
+                .find(|key| key.value.user.as_ref().is_some_and(|it| [&user.name, &user.email].contains(&it)))
+            {
+                return Err(format!(
+                    "they have left the file, but the auth key on line {} is theirs: remove it too",
+                    line(key)
+                )
+                .into());
+            }
             // The file did not create the nodes, so it does not remove them.
             if view.nodes_of_user(id).next().is_some() {
                 return Err(format!(

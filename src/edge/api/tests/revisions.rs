@@ -78,6 +78,26 @@ async fn node_reports_keep_the_revision() {
 }
 
 #[tokio::test]
+async fn planned_requests_are_refused_after_another_change() {
+    let world = World::new();
+    let user = world.user("alice").await;
+    let document = "users: [{name: alice, role: auditor}]\nwebhooks: [{name: chat, url: 'https://example.com', events: [nodeCreated]}]";
+    let plan = write(&world, "POST /api/v1/apply/plan", &[], &json!({"document": document})).await;
+    let plan: Value = serde_json::from_str(&plan.text).unwrap();
+    let send = async |step: usize, header: &str, field: &str| {
+        let text = |name: &str| plan["steps"][step]["requests"][0][name].as_str().unwrap().to_owned();
+        let body: Value = serde_json::from_str(&text("body")).unwrap();
+        let (line, value) = (format!("{} {}", text("method"), text("path")), text(field));
+        write(&world, &line, &[(header, value.as_str())], &body).await.status
+    };
+    write(&world, &format!("PUT /api/v1/roles/{user}"), &[], &json!({"role": "network-admin"})).await;
+    assert_eq!(send(0, IF_REVISION, "revision").await, StatusCode::PRECONDITION_FAILED);
+    // Two admins apply the same plan.
+    assert_eq!(send(1, quorumscale_api::ENTRY, "entry").await, StatusCode::OK);
+    assert_eq!(send(1, quorumscale_api::ENTRY, "entry").await, StatusCode::PRECONDITION_FAILED);
+}
+
+#[tokio::test]
 async fn emptying_the_trash_spares_a_later_item() {
     let world = World::new();
     let (alice, bob) = (world.user("alice").await, world.user("bob").await);
