@@ -303,6 +303,13 @@ groups:
           summary: "Writes time out, because fewer than a majority of the replicas can store them."
           action: "\"cluster status\" names the replicas. Start those that are down, and check the others' disks and links."
 
+      - alert: QuorumscaleReplicaRepaired
+        expr: max by (instance) (quorumscale_status_problem{job="quorumscale", kind="repaired"}) == 1
+        labels: { severity: warning }
+        annotations:
+          summary: "The data on {{ $labels.instance }} was corrupt, and was replaced automatically."
+          action: "Check its disk and memory. See \"Corrupt data\" in docs/guides/operations.md."
+
       - alert: QuorumscaleCrashing
         expr: max by (kind) (quorumscale_status_problem{job="quorumscale", kind=~"stalled|crashed"}) == 1
         for: 1m

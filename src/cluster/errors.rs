@@ -44,6 +44,9 @@ pub enum StartError {
     /// The store in the data directory cannot be opened.
     #[error(transparent)]
     Store(#[from] crate::store::StoreError),
+    /// The data is corrupt, and must not be set aside automatically.
+    #[error("{error}. It was not repaired automatically, because {reason}")]
+    NotRepaired { error: Box<StartError>, reason: String },
     /// The peer port is in use, or the address does not belong to this machine.
     #[error("cluster.listen_addr: cannot listen on {address}: {source}")]
     Listen { address: std::net::SocketAddr, source: std::io::Error },

@@ -9,8 +9,7 @@ use quorumscale_state::{
 };
 use quorumscale_util::boxed;
 use serde::{Deserialize, Serialize};
-use std::io::{self, Write};
-use std::os::unix::fs::OpenOptionsExt;
+use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -197,12 +196,7 @@ fn write(path: &Path, content: &JournalFile) -> io::Result<()> {
     if content.backlog == Backlog::default() {
         return if path.exists() { std::fs::remove_file(path) } else { Ok(()) };
     }
-    let temporary = path.with_extension("tmp");
-    let mut file = std::fs::File::options().write(true).create(true).truncate(true).mode(0o600).open(&temporary)?;
-    file.write_all(&serde_json::to_vec(content)?)?;
-    file.sync_all()?;
-    std::fs::rename(temporary, path)?;
-    path.parent().map_or(Ok(()), |directory| std::fs::File::open(directory)?.sync_all())
+    crate::durable_file::write(path, &serde_json::to_vec(content)?)
 }
 
 #[cfg(test)]

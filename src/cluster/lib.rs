@@ -17,6 +17,7 @@
 //! | [`formation`] | Automatic membership for servers that share one configuration |
 //! | `keys` | The cluster secret, and the server keys that it encrypts |
 //! | `health`, `integrity` | Disk and clock problems, and checks that all replicas have the same records |
+//! | `repair` | Replaces a replica whose data is corrupt |
 //! | `status` | `cluster status` |
 //! | [`backup`], [`recover`] | Backups, and recovery from permanent quorum loss |
 //! | `production` | Whether a restored or recovered cluster may act on other systems |
@@ -29,6 +30,7 @@ mod blocking;
 mod c2n;
 pub mod calls;
 pub mod crashes;
+mod durable_file;
 mod errors;
 mod fatal;
 mod feed;
@@ -47,6 +49,7 @@ mod production;
 mod raft;
 mod read;
 pub mod recover;
+mod repair;
 mod replica;
 mod status;
 mod store;

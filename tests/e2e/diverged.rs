@@ -138,6 +138,20 @@ async fn recovery_keeps_the_revocation() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn only_copy_of_a_write_is_not_repaired_away() {
+    let mut cluster = diverged(0).await;
+    crate::corruption::until_repairable(&cluster, INTACT).await;
+    cluster.stop(INTACT).await;
+    let data = cluster.replica_dir(INTACT).join("data");
+    // The database no longer opens, so only the checkpoint shows which entries it has.
+    std::fs::write(data.join("store/CURRENT"), "MANIFEST-999999\n").unwrap();
+    cluster.start_replica(INTACT);
+    let log = cluster.wait_for_failure(INTACT).await;
+    assert!(log.contains("it may hold the only copy of acknowledged changes"), "{log}");
+    assert!(data.join("store").exists() && !data.join("corrupt").exists());
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn writes_stay_stopped_until_the_minority_is_removed() {
     let mut cluster = diverged(0).await;
     (1..=3).for_each(|id| cluster.kill(id));

@@ -20,6 +20,7 @@ mod command_line;
 mod compatibility;
 mod console;
 mod console_https;
+mod corruption;
 mod crashes;
 mod cut_off;
 mod debug_pages;

@@ -43,21 +43,20 @@ async fn acknowledged_writes_survive_kills() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn corrupt_store_prevents_startup() {
+async fn corrupt_record_is_repaired() {
     let mut cluster = Cluster::start(3).await;
     cluster.create_user(1, "alice");
     cluster.healthy().await;
+    crate::corruption::until_repairable(&cluster, 3).await;
     cluster.stop(3).await;
     corrupt_a_user(&cluster.dir().join("node3/data/store"));
-    for _ in 0..2 {
-        cluster.start_replica(3);
-        eventually("the replica exits", TIMEOUT, || cluster.reap_if_exited(3)).await;
-    }
+    cluster.start_replica(3);
+    crate::corruption::until_replaced(&cluster, 1, 3).await;
+    cluster.healthy().await;
     let log = cluster.log(3);
     assert!(log.contains("records of kind users differ from those that this replica wrote"), "{log}");
-    assert!(log.contains("cluster remove"), "{log}");
     cluster.create_user(2, "bob");
-    assert_eq!(names(&cluster.json(1, &["users", "list"])), BTreeSet::from(["alice".to_owned(), "bob".to_owned()]));
+    assert_eq!(names(&cluster.json(3, &["users", "list"])), BTreeSet::from(["alice".to_owned(), "bob".to_owned()]));
 }
 
 #[tokio::test(flavor = "multi_thread")]

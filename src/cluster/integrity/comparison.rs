@@ -3,7 +3,7 @@
 //! is read.
 
 use crate::integrity::Integrity;
-use crate::peer::ConnectionPurpose;
+use crate::peer::{ConnectionPurpose, PeerConnections};
 use crate::raft::node::RaftNode;
 use crate::wire::{self, state_hash_response};
 use futures::future::join_all;
@@ -84,7 +84,7 @@ impl Comparison {
         let requests = members.iter().map(async |(id, (address, votes))| {
             let response = match *id == self.node.id() {
                 true => self.state_hash(index).await,
-                false => self.fetch_state_hash(*id, address, index).await?,
+                false => fetch_state_hash(self.node.links(), *id, address, index).await?,
             };
             Some((*id, found(response, *votes)?))
         });
@@ -95,12 +95,6 @@ impl Comparison {
         comparison.index = index;
         comparison.members = members.keys().map(|id| id.0).collect();
         found.contains_key(&self.node.id()).then_some((comparison, halted))
-    }
-
-    async fn fetch_state_hash(&self, id: ReplicaId, address: &str, index: u64) -> Option<wire::StateHashResponse> {
-        let mut client = self.node.links().client(id, address, ConnectionPurpose::Calls);
-        let call = client.tally(wire::StateHashRequest { index });
-        Some(tokio::time::timeout(REQUEST_TIMEOUT, call).await.ok()?.ok()?.into_inner())
     }
 
     /// Returns this replica's hash at an index that it has applied recently, or will apply soon.
@@ -134,6 +128,34 @@ impl Comparison {
         join_all(notifications).await;
         self.integrity.apply_comparison(comparison).await;
     }
+}
+
+/// Returns true if those of `replicas` that accept writes and have the same records at `index` are a majority of all
+/// `voters`. Each of them must be a voter.
+pub async fn majority_agrees(
+    links: &PeerConnections,
+    replicas: &[(ReplicaId, String)],
+    voters: usize,
+    index: u64,
+) -> bool {
+    let mut requests = Vec::new();
+    for (id, address) in replicas {
+        requests.push(fetch_state_hash(links, *id, address, index));
+    }
+    let responses = join_all(requests).await;
+    let hashes = replicas.iter().zip(responses).filter_map(|((id, _), response)| Some((*id, found(response?, true)?)));
+    judge(voters, &hashes.filter(|(_, hash)| !hash.halted).collect()).majority
+}
+
+async fn fetch_state_hash(
+    links: &PeerConnections,
+    id: ReplicaId,
+    address: &str,
+    index: u64,
+) -> Option<wire::StateHashResponse> {
+    let mut client = links.client(id, address, ConnectionPurpose::Calls);
+    let call = client.tally(wire::StateHashRequest { index });
+    Some(tokio::time::timeout(REQUEST_TIMEOUT, call).await.ok()?.ok()?.into_inner())
 }
 
 /// Parses a replica's response. Returns `None` if the replica missed the index or the response is malformed.

@@ -5,7 +5,8 @@ pub mod scrub;
 pub mod verify;
 
 use crate::fatal::FatalExit;
-use crate::store::{REPLACE, RecordChecker};
+use crate::repair::AT_NEXT_START;
+use crate::store::RecordChecker;
 use crate::wire;
 use metrics::gauge;
 use quorumscale_state::ReplicaId;
@@ -87,7 +88,7 @@ impl Integrity {
         if let Ok(Err(error)) = noted {
             tracing::error!("cannot mark this replica's data as corrupt on disk: {error}");
         }
-        self.fatal.exit("this replica has diverged from the others", &reason, REPLACE);
+        self.fatal.exit("this replica has diverged from the others", &reason, AT_NEXT_START);
     }
 
     async fn set_halted(&self, reason: Option<String>) {

@@ -3,7 +3,8 @@
 
 use crate::fatal::FatalExit;
 use crate::raft::node::RaftNode;
-use crate::store::{REPLACE, RecordCheck, RecordChecker, Snapshots};
+use crate::repair::AT_NEXT_START;
+use crate::store::{RecordCheck, RecordChecker, Snapshots};
 use metrics::{counter, histogram};
 use quorumscale_util::boxed;
 use std::sync::Arc;
@@ -69,7 +70,7 @@ impl Scrubber {
             Ok(Ok(audit)) => ("different", Some(explain(&audit))),
             Ok(Err(error)) => {
                 let summary = "the store cannot be read";
-                ("unreadable", Some((summary, error.to_string(), REPLACE)))
+                ("unreadable", Some((summary, error.to_string(), AT_NEXT_START)))
             }
             Err(panic) => return tracing::error!("the comparison of disk and memory failed: {panic}"),
         };
@@ -120,10 +121,10 @@ fn read(record_checker: &RecordChecker, stopping: &CancellationToken) -> std::io
 fn explain(audit: &RecordCheck) -> (&'static str, String, &'static str) {
     let names = |kinds: &std::collections::BTreeSet<&str>| kinds.iter().copied().collect::<Vec<_>>().join(", ");
     if let Some(reason) = &audit.applied {
-        ("the data on disk is corrupt", reason.clone(), REPLACE)
+        ("the data on disk is corrupt", reason.clone(), AT_NEXT_START)
     } else if audit.memory.is_empty() {
         let reason = format!("records of kind {} on disk differ from those that were written", names(&audit.disk));
-        ("the data on disk is corrupt", reason, REPLACE)
+        ("the data on disk is corrupt", reason, AT_NEXT_START)
     } else {
         let reason = format!("records of kind {} in memory differ from those that were applied", names(&audit.memory));
         ("the data in memory is corrupt", reason, MEMORY_REMEDY)

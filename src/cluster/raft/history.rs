@@ -74,6 +74,11 @@ impl History {
         self.0.iter().flat_map(|own| runs.iter().filter_map(move |run| own.conflict(run))).min()
     }
 
+    /// Returns true if this log is known to have the last entry of a run, and therefore all earlier ones.
+    pub fn includes(&self, run: &Run) -> bool {
+        self.0.iter().any(|own| own.leader == run.leader && own.last >= run.last)
+    }
+
     pub fn runs(&self) -> &[Run] {
         &self.0
     }

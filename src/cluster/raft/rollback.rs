@@ -130,7 +130,7 @@ impl RollbackGuard {
 }
 
 /// Returns the leader to catch up with. A superseded leader reports a quorum for a while, but lacks the newest entries.
-fn newest_leader(responses: &ProbeResults) -> Option<&wire::StatusResponse> {
+pub fn newest_leader(responses: &ProbeResults) -> Option<&wire::StatusResponse> {
     let has_quorum =
         |status: &&wire::StatusResponse| status.quorum_age_ms.is_some_and(|age| Duration::from_millis(age) < TIMEOUT);
     // Of several leaders in one term, the one with the highest ID has superseded the others.

@@ -17,7 +17,7 @@ use crate::replica::bootstrap::StartRole;
 use crate::replica::runtime::OwnRuntime;
 use crate::replica::{Replica, ShutdownHandles};
 use crate::store::{IdleTrim, StateMachine, Store, StoreError, discard_unused};
-use crate::{Options, StartError};
+use crate::{Options, StartError, repair};
 use futures::future::BoxFuture;
 use openraft::{Config, SnapshotPolicy};
 use quorumscale_util::boxed;
@@ -43,7 +43,14 @@ pub fn start_reporting(
     options: Options,
     waiting: &watch::Sender<Option<String>>,
 ) -> BoxFuture<'_, Result<Arc<Replica>, StartError>> {
-    Box::pin(join_and_start(options, waiting))
+    Box::pin(async move {
+        repair::before_start(&options).await?;
+        match Box::pin(join_and_start(options.clone(), waiting)).await {
+            Ok(replica) => return Ok(replica),
+            Err(error) => repair::after_failed_start(&options, error, waiting).await?,
+        }
+        Box::pin(join_and_start(options, waiting)).await
+    })
 }
 
 async fn join_and_start(
@@ -124,6 +131,7 @@ async fn assemble(options: Options, secret: SecretSlot, runtime: OwnRuntime) -> 
     let links = Arc::new(PeerConnections::new(id, tls.clone(), options.secret_path.clone(), feed.clone()));
     let replica = build(options, (secrets, tls), links, (&store, machine, feed)).await?;
     replica.spawn(IdleTrim::new(&store, replica.node.feed()).run(replica.node.metronome()));
+    replica.spawn(repair::run(replica.clone()));
     replica.own(ShutdownHandles { runtime, store });
     if let Some(listener) = listener {
         let member = Arc::new(Member::new(&replica).inspect_err(|_| replica.abandon())?);

@@ -71,6 +71,8 @@ pub enum Concern {
     PreferredLeader,
     Probes,
     RelayMaps,
+    /// This server replaced its corrupt replica within the last day.
+    Repaired,
     /// A replica responds, but is behind, withdrawn or rolled back.
     ReplicaUnhealthy,
     ReplicaUnreachable,

@@ -172,7 +172,7 @@ impl StatusReporter {
         let differs = self.integrity.wrong().remove(&id).map(|kinds| Problem {
             kind: ProblemKind::Differs,
             text: format!(
-                "its records of kind {} differ from the other replicas': check its log, and replace the replica",
+                "its records of kind {} differ from the other replicas': check its log if it doesn't repair itself",
                 kinds.join(", ")
             ),
         });

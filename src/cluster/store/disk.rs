@@ -3,7 +3,7 @@
 //! Simulated replicas use a simulated disk instead, which can lose writes.
 
 use super::sync_marker::SyncMarker;
-use super::{StoreError, remedy, wal_gap};
+use super::{StoreError, corruption_record, remedy, wal_gap};
 use crate::fatal::die;
 #[cfg(any(test, feature = "testing"))]
 use crate::store::simulated::{Op, SimDisk, Tables};
@@ -415,7 +415,9 @@ impl Batch<'_> {
     /// Writes the changes. They are visible immediately, and durable after [`Disk::sync`].
     pub fn write(self) {
         let written = match self {
-            Self::RocksDb(db, batch) => db.write(batch),
+            Self::RocksDb(db, batch) => {
+                db.write(batch).inspect_err(|error| corruption_record::suspect(db.path(), error))
+            }
             #[cfg(any(test, feature = "testing"))]
             Self::Simulated(disk, ops) => return disk.write(ops),
         };

@@ -51,6 +51,11 @@ pub fn discard_unused(data_dir: &Path) -> bool {
     discard_data(data_dir).is_ok()
 }
 
+/// Returns the last entry that a closed store knew to be committed, if that much of it is readable.
+pub fn last_committed(data_dir: &Path) -> Option<crate::raft::types::LogId> {
+    log::committed(&Disk::try_open(&data_dir.join(DIRECTORY)).ok()?).ok()?
+}
+
 /// Deletes a closed store and its snapshots, whatever they contain.
 pub fn discard_data(data_dir: &Path) -> io::Result<()> {
     match fs::remove_dir_all(data_dir.join("snapshots")) {

@@ -153,6 +153,11 @@ pub fn is_unused(disk: &Disk) -> io::Result<bool> {
     Ok(lacks(VOTE)? && lacks(PURGED)? && disk.last(ColumnFamily::Log)?.is_none())
 }
 
+/// Returns the ID of the last entry that is known to be committed.
+pub fn committed(disk: &Disk) -> io::Result<Option<LogId>> {
+    read_log_id(disk, COMMITTED)
+}
+
 fn read_log_id(disk: &Disk, key: &[u8]) -> io::Result<Option<LogId>> {
     let Some(bytes) = disk.get(ColumnFamily::LogMeta, key)? else { return Ok(None) };
     let description = format!("the log ID \"{}\"", String::from_utf8_lossy(key));

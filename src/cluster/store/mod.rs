@@ -34,10 +34,11 @@ mod sync_marker;
 mod tests;
 mod wal_gap;
 
+pub use corruption_record::take_suspicion;
 pub use disk::Disk;
 #[cfg(any(test, feature = "testing"))]
 pub use disk::{ColumnFamily, Pair};
-pub use identity::{StoredReplica, discard_data, discard_unused};
+pub use identity::{StoredReplica, discard_data, discard_unused, last_committed};
 pub use idle_trim::IdleTrim;
 pub use install::SnapshotReceiver;
 pub use migrate::{OldLeader, check_entries};
@@ -58,7 +59,7 @@ use log_cache::LogCache;
 use quorumscale_state::ReplicaId;
 use std::io;
 use std::os::unix::fs::DirBuilderExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -91,9 +92,14 @@ fn read_error(path: &Path, reason: &impl ToString) -> StoreError {
     }
 }
 
+/// Returns the database's directory.
+pub fn directory(data_dir: &Path) -> PathBuf {
+    data_dir.join(DIRECTORY)
+}
+
 /// Returns whether a replica has run with this data directory before.
 pub fn has_data(data_dir: &Path) -> bool {
-    data_dir.join(DIRECTORY).exists()
+    directory(data_dir).exists()
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]

@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::feed::InjectedFault;
+use crate::repair::pretend_recent_repair;
 use quorumscale_state::Time;
 use std::sync::atomic::Ordering::Relaxed;
 
@@ -48,7 +49,7 @@ async fn refused(cluster: &Cluster, part: &str) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn diverged_replica_stops_permanently() {
+async fn diverged_replica_stays_down_after_a_recent_repair() {
     let mut replicas = TestReplicas::three().await;
     create(replicas.at(1), "alice").await;
     replicas.have(&[1, 2, 3], "alice").await;
@@ -67,6 +68,7 @@ async fn diverged_replica_stops_permanently() {
     create(replicas.at(right), "carol").await;
 
     replicas.stop(wrong).await;
+    pretend_recent_repair(&replicas.data_dir(wrong));
     for _ in 0..2 {
         let error = replicas.try_start(replicas.options(wrong)).await.err().unwrap().to_string();
         assert!(error.contains("can no longer be used") && error.contains("users"), "{error}");
@@ -78,6 +80,29 @@ async fn diverged_replica_stops_permanently() {
         status.warnings.iter().any(|w| w.contains("users differ from the other replicas")),
         "the replica should still be reported: {status:?}"
     );
+    replicas.stop_all().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn diverged_replica_is_repaired_at_its_next_start() {
+    let mut replicas = TestReplicas::three().await;
+    replicas.announce().await;
+    create(replicas.at(1), "alice").await;
+    replicas.have(&[1, 2, 3], "alice").await;
+    let checkpoint = replicas.data_dir(3).join("store/checkpoint.json");
+    eventually("the replica can be repaired", || checkpoint.exists()).await;
+    replicas.inject_fault(3, InjectedFault::Apply("bobby".into()));
+    create(replicas.at(1), "bob").await;
+    replicas.fatal_error_of(3).await;
+    replicas.stop(3).await;
+
+    replicas.start_all(&[3]).await;
+    let successor = replicas.at(3).id();
+    assert_ne!(successor, ReplicaId(3));
+    let voters = [ReplicaId(1), ReplicaId(2), successor];
+    eventually("the successor votes", || replicas.replica(1).node.voters().into_iter().eq(voters)).await;
+    replicas.have(&[3], "bob").await;
+    assert!(replicas.at(3).view().user_by_name("bobby").is_none());
     replicas.stop_all().await;
 }
 
@@ -164,6 +189,7 @@ async fn disk_corruption_fails_scrub_and_restarts() {
     let fatal_error = replicas.fatal_error_of(2).await;
     assert!(fatal_error.contains("records of kind users on disk differ from those that were written"), "{fatal_error}");
     replicas.stop(2).await;
+    pretend_recent_repair(&replicas.data_dir(2));
     for _ in 0..2 {
         let error = replicas.try_start(replicas.options(2)).await.err().unwrap().to_string();
         assert!(error.contains("records of kind users") && error.contains("cluster remove"), "{error}");
@@ -190,6 +216,7 @@ async fn corrupt_applied_position_is_fatal() {
     let fatal_error = replicas.fatal_error_of(damaged).await;
     assert!(fatal_error.contains("the applied index record is damaged"), "{fatal_error}");
     replicas.stop(damaged).await;
+    pretend_recent_repair(&replicas.data_dir(damaged));
     for _ in 0..2 {
         let error = replicas.try_start(replicas.options(damaged)).await.err().unwrap().to_string();
         assert!(error.contains("the applied index record is damaged"), "{error}");

@@ -100,6 +100,20 @@ pub enum StoreError {
     MarkedCorrupt { path: PathBuf, reason: String },
 }
 
+impl StoreError {
+    /// Returns the fault without its remedy if the data itself is corrupt, rather than inaccessible or incompatible.
+    pub fn corruption(&self) -> Option<String> {
+        match self {
+            Self::Damaged { reason, .. } | Self::MarkedCorrupt { reason, .. } => Some(reason.clone()),
+            Self::Open { reason, .. } if reason.contains("Corruption") || reason.contains("No such file") => {
+                Some(reason.clone())
+            }
+            Self::Lost { lost, .. } => Some(format!("its write-ahead log lost the last {lost} synced changes")),
+            _ => None,
+        }
+    }
+}
+
 /// An error with the server's keys.
 #[derive(Debug, thiserror::Error)]
 pub enum KeysError {

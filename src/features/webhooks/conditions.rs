@@ -125,8 +125,8 @@ fn find(view: &State, kind: AlertKind, now: Time) -> Box<dyn Iterator<Item = Con
             (format!("{id} {time}"), Alert::data(&[("credential", &id), ("reason", &orphan.reason), ("from", &time)]))
         })),
         // These are events rather than conditions.
-        ReplicaDown | ReplicaBack | QuorumLost | QuorumRestored | ClockCorrected | BackupFailed | UserNeedsApproval
-        | UserApproved | NodeOffline | NodeOnline => Box::new(std::iter::empty()),
+        ReplicaDown | ReplicaBack | ReplicaRepaired | QuorumLost | QuorumRestored | ClockCorrected | BackupFailed
+        | UserNeedsApproval | UserApproved | NodeOffline | NodeOnline => Box::new(std::iter::empty()),
     }
 }
 

@@ -20,6 +20,11 @@ fn describe_alert(alert: &Alert, quote: fn(&str) -> String) -> String {
         ReplicaWithdrawn => {
             format!("Replica {replica} was withdrawn because it failed its probes: {}", field("reason"))
         }
+        ReplicaRepaired => format!(
+            "The data of replica {replica} was corrupt, and its server rejoined as replica {}: {}",
+            field("successor"),
+            field("reason")
+        ),
         QuorumLost => format!(
             "Replica {replica} cannot reach a quorum. Run \"quorumscale cluster status\" there for the next step"
         ),

@@ -66,6 +66,14 @@ pub fn understands(command: &Command) -> bool {
         Command::Absence(crate::absence::AbsenceEdit::KeepEphemeral) => return false,
         Command::EditWebhooks { edit: WebhookEdit::SetUrl { .. } } => return false,
         Command::EditSettings { edit } if edit.omitted_admins.is_some() => return false,
+        Command::RecordEvents { events }
+            if events.iter().any(|event| matches!(event.kind, crate::ClusterEventKind::ReplicaRepaired { .. })) =>
+        {
+            return false;
+        }
+        Command::EditWebhooks {
+            edit: WebhookEdit::Create { subscriptions, .. } | WebhookEdit::Subscribe { subscriptions, .. },
+        } if subscriptions.iter().any(|name| name.as_str() == AlertKind::ReplicaRepaired.name()) => return false,
         Command::EditClientAccess { edit: crate::ClientAccessEdit::Report { access, .. } } if access.is_witness => {
             return false;
         }

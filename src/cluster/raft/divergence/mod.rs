@@ -89,6 +89,11 @@ pub fn has_diverged_from(response: &wire::StatusResponse, id: ReplicaId) -> bool
     Report::of(response).is_some_and(|report| report.conflicts.contains_key(&id.0))
 }
 
+/// Returns the history of the responding replica's log, which is empty if its release sends none.
+pub fn history_of(response: &wire::StatusResponse) -> History {
+    Report::of(response).unwrap_or_default().history
+}
+
 impl Divergence {
     /// Loads the findings of the previous run. A restored or recovered cluster starts without conflicts.
     pub fn load(node: &Arc<RaftNode>, store: &RecordChecker, notes: &Arc<Notes>) -> io::Result<Self> {
@@ -141,6 +146,12 @@ impl Divergence {
     /// Returns the field for this replica's status response.
     pub fn report(&self) -> Vec<u8> {
         self.findings().report.encode()
+    }
+
+    /// Returns the history up to the last committed entry.
+    pub async fn history(&self) -> History {
+        self.read_log().await;
+        self.findings().report.history.clone()
     }
 
     /// Rejects a call from the other side.

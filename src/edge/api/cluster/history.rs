@@ -150,6 +150,12 @@ fn describe(event: &ClusterEvent, previous: Option<&ClusterEvent>) -> (&'static 
             }
         }
         (MemberRemoved(replica), _) => ("member-removed", format!("Replica {replica} was removed")),
+        (ReplicaRepaired { replica, successor, reason }, _) => (
+            "replica-repaired",
+            format!(
+                "The data of replica {replica} was corrupt, and its server rejoined as replica {successor}: {reason}"
+            ),
+        ),
         (BackupFailed { replica, reason }, _) => {
             ("backup-failed", format!("A scheduled backup failed on replica {replica}: {reason}"))
         }

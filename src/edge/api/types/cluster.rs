@@ -23,7 +23,7 @@ pub struct ClusterEvent {
     pub time: String,
     /// `replica-down`, `replica-back`, `replica-started`, `leader-elected`, `quorum-lost`, `quorum-restored`,
     /// `member-listed`, `member-added`, `member-changed`, `member-moved`, `member-removed`, `backup-failed`,
-    /// `backup-recovered`, `cluster-restored` or `clock-corrected`. Later releases may add more.
+    /// `backup-recovered`, `replica-repaired`, `cluster-restored` or `clock-corrected`. Later releases may add more.
     pub kind: String,
     /// The replica that the event is about.
     pub replica: Option<u64>,

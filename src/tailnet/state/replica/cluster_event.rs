@@ -59,6 +59,12 @@ pub enum ClusterEventKind {
         reason: String,
     },
     BackupRecovered(ReplicaId),
+    /// A server set its replica's corrupt data aside, and joined again as `successor`.
+    ReplicaRepaired {
+        replica: ReplicaId,
+        successor: ReplicaId,
+        reason: String,
+    },
 }
 
 /// The part of the cluster whose state an event changes.
@@ -69,6 +75,7 @@ pub enum EventSubject {
     Health(ReplicaId),
     Membership(ReplicaId),
     Backups(ReplicaId),
+    Repair(ReplicaId),
 }
 
 impl ClusterEventKind {
@@ -81,6 +88,7 @@ impl ClusterEventKind {
             Self::QuorumLost | Self::QuorumRestored => EventSubject::Quorum,
             Self::Member { replica, .. } | Self::MemberRemoved(replica) => EventSubject::Membership(*replica),
             Self::BackupFailed { replica, .. } | Self::BackupRecovered(replica) => EventSubject::Backups(*replica),
+            Self::ReplicaRepaired { replica, .. } => EventSubject::Repair(*replica),
         }
     }
 
@@ -88,7 +96,13 @@ impl ClusterEventKind {
     pub fn replica(&self) -> Option<ReplicaId> {
         match (self, self.subject()) {
             (Self::LeaderElected { replica, .. }, _) => Some(*replica),
-            (_, EventSubject::Health(id) | EventSubject::Membership(id) | EventSubject::Backups(id)) => Some(id),
+            (
+                _,
+                EventSubject::Health(id)
+                | EventSubject::Membership(id)
+                | EventSubject::Backups(id)
+                | EventSubject::Repair(id),
+            ) => Some(id),
             (_, EventSubject::Quorum | EventSubject::Leader) => None,
         }
     }
@@ -108,6 +122,7 @@ impl ClusterEventKind {
                 matches!(previous, Some(Self::Member { address: a, voter: v, .. }) if (a, v) == (address, voter))
             }
             Self::ReplicaStarted { .. } | Self::LeaderElected { .. } | Self::MemberRemoved(_) => previous == Some(self),
+            Self::ReplicaRepaired { .. } => previous.is_some(),
         }
     }
 }

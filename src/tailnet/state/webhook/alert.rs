@@ -35,6 +35,7 @@ pub enum AlertKind {
     ReplicaDown,
     ReplicaBack,
     ReplicaWithdrawn,
+    ReplicaRepaired,
     QuorumLost,
     QuorumRestored,
     ClockCorrected,
@@ -233,6 +234,10 @@ fn alerts_of(history: &ClusterHistory, since: Time) -> Vec<Alert> {
             }
             BackupFailed { replica, reason } => {
                 (AlertKind::BackupFailed, Alert::data(&[("replica", replica), ("reason", reason)]))
+            }
+            ReplicaRepaired { replica, successor, reason } => {
+                let data = Alert::data(&[("replica", replica), ("successor", successor), ("reason", reason)]);
+                (AlertKind::ReplicaRepaired, data)
             }
             QuorumRestored => (AlertKind::QuorumRestored, AlertData::new()),
             _ => return None,

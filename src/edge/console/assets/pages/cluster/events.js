@@ -20,6 +20,7 @@ const SEVERITIES = {
   "quorum-restored": "good",
   "backup-recovered": "good",
   "leader-elected": "info",
+  "replica-repaired": "warn",
   "cluster-restored": "warn",
   "clock-corrected": "warn",
 };

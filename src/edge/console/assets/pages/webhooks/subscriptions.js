@@ -43,6 +43,7 @@ const CATEGORIES = [
       replicaDown: "Replica down",
       replicaBack: "Replica back",
       replicaWithdrawn: "Replica fails its probes",
+      replicaRepaired: "Corrupt replica replaced",
       quorumLost: "Quorum lost",
       quorumRestored: "Quorum restored",
       clockCorrected: "Cluster time corrected",
