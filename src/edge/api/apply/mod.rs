@@ -102,10 +102,5 @@ fn make_plan(options: &Options, principal: &Principal, view: &View, input: &Plan
     clients::plan(&mut planner, &document);
     keys::plan(&mut planner, &document);
     users::remove(&mut planner, &unlisted_users, &document.auth_keys);
-    let mut plan = planner.plan;
-    if !plan.problems.is_empty() {
-        plan.problems.sort_by_key(|problem| problem.line);
-        plan.steps.clear();
-    }
-    plan
+    planner.finish()
 }

@@ -13,6 +13,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 
 const MAX_PROBLEMS: usize = 100;
+/// Each step runs a command, whose cost can grow with the tailnet.
+const MAX_STEPS: usize = 5000;
 const MAX_NAME: usize = 254;
 
 /// The reason that an entry cannot be applied. Any error converts to it.
@@ -43,10 +45,27 @@ pub(super) struct Planner<'a> {
 impl Planner<'_> {
     /// Plans one entry, and records its error.
     pub fn entry<T>(&mut self, line: u64, subject: &str, plan: impl FnOnce(&mut Self) -> Checked<T>) -> Option<T> {
-        if self.plan.problems.len() >= MAX_PROBLEMS {
+        if self.is_full() {
             return None;
         }
         plan(self).map_err(|Invalid(reason)| self.problem(line, format!("{subject}: {reason}"))).ok()
+    }
+
+    /// Returns the plan, which has either problems or steps.
+    pub fn finish(mut self) -> ApplyPlan {
+        if self.plan.steps.len() > MAX_STEPS {
+            self.problem(0, format!("a plan can have {MAX_STEPS} changes: make fewer changes in each run"));
+        }
+        if !self.plan.problems.is_empty() {
+            self.plan.problems.sort_by_key(|problem| problem.line);
+            self.plan.steps.clear();
+        }
+        self.plan
+    }
+
+    /// Returns true if further entries are skipped. The plan then has a problem.
+    pub fn is_full(&self) -> bool {
+        self.plan.problems.len() >= MAX_PROBLEMS || self.plan.steps.len() > MAX_STEPS
     }
 
     pub fn problem(&mut self, line: u64, message: String) {

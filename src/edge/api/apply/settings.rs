@@ -61,7 +61,7 @@ pub(super) fn plan(planner: &mut Planner<'_>, entries: &BTreeMap<String, Spanned
             });
         }
     }
-    if planner.plan.problems.len() > problems {
+    if planner.plan.problems.len() > problems || planner.is_full() {
         return;
     }
     let owned = managed::all(planner.current, Kind::Setting);

@@ -29,7 +29,7 @@ pub struct ApplyPlan {
 #[derive(Clone, Debug, Default, JsonSchema, Serialize, Deserialize)]
 #[serde(default)]
 pub struct ApplyProblem {
-    /// The line of the entry, or 0 if the error concerns an entry that was removed.
+    /// The line of the entry, or 0 if the error concerns the whole file or an entry that was removed.
     pub line: u64,
     pub message: String,
 }

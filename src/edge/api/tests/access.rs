@@ -62,7 +62,7 @@ async fn auditor_key_reads_everything_but_secrets() {
     let network = Network::new().await;
     let before = network.world.cluster.view().state_hash().clone();
     for Operation { method, path, id, .. } in operations() {
-        let is_query = ["signOut", "checkPolicy", "testPolicy", "previewImpact"].contains(&id)
+        let is_query = ["signOut", "checkPolicy", "testPolicy", "previewImpact", "planTailnetFile"].contains(&id)
             || path.starts_with("/policy/explain")
             || path.starts_with("/account")
             || ["/policy/compare", "/diagnose"].contains(&path);
