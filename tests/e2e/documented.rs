@@ -427,6 +427,12 @@ async fn kubernetes_operator_guide() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn apply_guide() {
+    let cluster = Cluster::start(1).await;
+    Page::open("docs/guides/apply.md").with(&cluster).finish().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn terraform_guide() {
     let cluster = Cluster::start(3).await;
     Page::open("docs/guides/terraform.md").with(&cluster).finish().await;

@@ -11,6 +11,7 @@ mod acme;
 mod addresses;
 mod api_v2_upgrade;
 mod app_connectors;
+mod apply;
 mod bad_input;
 mod certificates;
 mod client_access;
