@@ -1,4 +1,6 @@
-//! `cluster upgrade start`, with real replicas. The test stands in for the privileged installer, which needs systemd.
+//! `cluster upgrade start`, with real replicas and the real installer. The test stands in for systemd.
+//!
+//! Each host has a directory tree with a file in place of the binary, and every restart runs the binary under test.
 
 use crate::support::{Cluster, Settings, eventually};
 use axum::extract::Path as UrlPath;
@@ -6,20 +8,83 @@ use axum::http::StatusCode;
 use axum::response::Redirect;
 use axum::routing::get;
 use quorumscale_release::testing::Publisher;
-use quorumscale_release::{Action, Installer, Phase, Platform, Request, SIGNATURE, Status};
+use quorumscale_release::{Error, Host, Installer, Phase, Platform, SIGNATURE, Version, run_unit_on};
 use serde_json::Value;
-use std::path::PathBuf;
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
 use std::process::{Child, Stdio};
+use std::sync::mpsc;
+use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 const TIMEOUT: Duration = Duration::from_secs(150);
 const PINNED: u8 = 1;
+const PROGRAM: &str = "usr/bin/quorumscale";
+const OLD: &[u8] = b"old";
+
+/// Asks the test to restart a replica. The response is true if the replica keeps crashing.
+type Restart = (u64, mpsc::Sender<bool>);
+
+/// A host as the installer sees it. Its clock runs ten times as fast.
+struct Machine {
+    id: u64,
+    supervisor: mpsc::Sender<Restart>,
+    is_crashing: bool,
+    crashes: u64,
+    seconds: u64,
+}
+
+impl Host for Machine {
+    fn installed_version(&mut self) -> Result<Version, Error> {
+        Ok(VERSION.parse().unwrap())
+    }
+
+    fn unpack(&mut self, package: &Path, _: Platform, directory: &Path) -> Result<(), Error> {
+        write_program(directory, &std::fs::read(package).unwrap());
+        Ok(())
+    }
+
+    fn register(&mut self, _: &Path) -> Result<(), Error> {
+        unreachable!("the hosts have no dpkg")
+    }
+
+    fn restart(&mut self) {
+        let (sender, receiver) = mpsc::channel();
+        self.supervisor.send((self.id, sender)).unwrap();
+        (self.is_crashing, self.crashes) = (receiver.recv().unwrap(), 0);
+    }
+
+    fn automatic_restarts(&mut self) -> Option<u64> {
+        Some(self.crashes)
+    }
+
+    fn is_healthy(&mut self) -> bool {
+        !self.is_crashing
+    }
+
+    fn uptime(&self) -> Duration {
+        Duration::from_secs(self.seconds)
+    }
+
+    fn pause(&mut self) {
+        thread::sleep(Duration::from_millis(100));
+        self.seconds += 1;
+        self.crashes += u64::from(self.is_crashing);
+    }
+}
+
+fn write_program(root: &Path, contents: &[u8]) {
+    ["usr/bin", "usr/lib/quorumscale"].iter().for_each(|it| std::fs::create_dir_all(root.join(it)).unwrap());
+    std::fs::write(root.join(PROGRAM), contents).unwrap();
+}
 
 struct Hosts {
     cluster: Cluster,
-    /// The requests that restarted a replica.
-    restarts: Vec<(u64, Action)>,
+    units: BTreeMap<u64, JoinHandle<()>>,
+    supervisor: (mpsc::Sender<Restart>, mpsc::Receiver<Restart>),
+    /// Each restarted replica, and whether it had the new release.
+    restarts: Vec<(u64, bool)>,
     /// The position in `restarts` at which the release fails to start.
     crashes_at: Option<usize>,
 }
@@ -29,8 +94,12 @@ impl Hosts {
         // The path is relative to each replica's working directory.
         let environment = vec![("STATE_DIRECTORY".into(), "host/var/lib/quorumscale-upgrade".into())];
         let cluster = Cluster::start_with(3, Settings { environment, ..Settings::default() }).await;
-        (1..=3).for_each(|id| Publisher::new(PINNED).pin(&cluster.replica_dir(id).join("host")));
-        let hosts = Self { cluster, restarts: Vec::new(), crashes_at: None };
+        for root in (1..=3).map(|id| cluster.replica_dir(id).join("host")) {
+            Publisher::new(PINNED).pin(&root);
+            write_program(&root, OLD);
+        }
+        let (units, supervisor) = (BTreeMap::new(), mpsc::channel());
+        let hosts = Self { cluster, units, supervisor, restarts: Vec::new(), crashes_at: None };
         hosts.publish("release", PINNED, VERSION);
         hosts
     }
@@ -71,46 +140,38 @@ impl Hosts {
         let deadline = Instant::now() + TIMEOUT;
         while !is_done(self) {
             assert!(Instant::now() < deadline, "{} after {:?}", self.progress(), self.restarts);
-            for id in 1..=3 {
-                self.handle_request(id).await;
+            (1..=3).for_each(|id| self.start_unit_on_request(id));
+            if let Ok((id, response)) = self.supervisor.1.try_recv() {
+                response.send(self.restart(id).await).unwrap();
             }
             tokio::time::sleep(Duration::from_millis(200)).await;
         }
     }
 
-    async fn handle_request(&mut self, id: u64) {
+    fn start_unit_on_request(&mut self, id: u64) {
         let installer = self.installer(id);
-        let path = installer.staging_dir().join("request.json");
-        let Ok(json) = std::fs::read(&path) else { return };
-        std::fs::remove_file(path).unwrap();
-        let Request { upgrade, action } = serde_json::from_slice(&json).unwrap();
-        let enter = |phase, reason: Option<&str>| {
-            let (version, previous_version, reason) = (VERSION.into(), VERSION.into(), reason.map(String::from));
-            let (status, new) =
-                (Status { upgrade, phase, version, previous_version, reason }, installer.staging_dir().join("status"));
-            std::fs::write(&new, serde_json::to_vec(&status).unwrap()).unwrap();
-            std::fs::rename(new, installer.status_path()).unwrap();
-        };
-        let known = installer.status().unwrap().filter(|status| status.upgrade == upgrade).map(|status| status.phase);
-        let (during, after, reason) = match (action, known) {
-            (Action::Install, None) => {
-                installer.verify_staged().unwrap();
-                match self.crashes_at == Some(self.restarts.len()) {
-                    true => (Phase::Installing, Phase::RolledBack, Some("the release kept crashing")),
-                    false => (Phase::Installing, Phase::Installed, None),
-                }
-            }
-            (Action::RollBack, Some(Phase::Installed)) => (Phase::RollingBack, Phase::RolledBack, None),
-            (Action::Finish, Some(Phase::Installed)) => return enter(Phase::Finished, None),
-            _ => return,
-        };
-        self.restarts.push((id, action));
-        enter(during, None);
-        self.cluster.stop(id).await;
+        let is_running = self.units.get(&id).is_some_and(|unit| !unit.is_finished());
+        if !is_running && installer.staging_dir().join("request.json").exists() {
+            let supervisor = self.supervisor.0.clone();
+            let mut machine = Machine { id, supervisor, is_crashing: false, crashes: 0, seconds: 0 };
+            self.units.insert(id, thread::spawn(move || run_unit_on(&installer, &mut machine).unwrap()));
+        }
+    }
+
+    /// Restarts a replica, and writes while it is down. Returns true if it crashes instead of starting.
+    async fn restart(&mut self, id: u64) -> bool {
+        let crashes = self.crashes_at == Some(self.restarts.len());
+        let program = std::fs::read(self.cluster.replica_dir(id).join("host").join(PROGRAM)).unwrap();
+        self.restarts.push((id, program != OLD));
+        if self.cluster.is_running(id) {
+            self.cluster.stop(id).await;
+        }
         self.cluster.create_user(id % 3 + 1, &format!("user{}", self.restarts.len()));
-        self.cluster.start_replica(id);
-        self.cluster.healthy().await;
-        enter(after, reason);
+        if !crashes {
+            self.cluster.start_replica(id);
+            self.cluster.healthy().await;
+        }
+        crashes
     }
 }
 
@@ -157,7 +218,7 @@ async fn restarts_all_upgraded_replicas_again_if_one_crashes() {
         "{output:?}"
     );
     let (first, second) = (hosts.restarts[0].0, hosts.restarts[1].0);
-    assert_eq!(hosts.restarts, [(first, Action::Install), (second, Action::Install), (first, Action::RollBack)]);
+    assert_eq!(hosts.restarts, [(first, true), (second, true), (second, false), (first, false)]);
     hosts.cluster.status_contains(1, "kept crashing", true).await;
     hosts.cluster.cli(2, "cluster upgrade cancel");
     hosts.cluster.status_contains(1, "kept crashing", false).await;

@@ -21,4 +21,4 @@ pub use error::Error;
 pub use exchange::{Action, Installer, Phase, Request, STAGED_PACKAGE, Status};
 pub use manifest::{CHECKSUMS, Keys, MAX_MANIFEST_SIZE, MAX_PACKAGE_SIZE, Manifest, Package, Platform, SIGNATURE};
 pub use semver::Version;
-pub use unit::run_unit;
+pub use unit::{Host, run_unit, run_unit_on};

@@ -11,7 +11,8 @@ mod trees;
 mod watch;
 
 use crate::{Action, Error, Installer, MAX_MANIFEST_SIZE, Phase, Platform, Request, Status, files};
-use host::{Host, Systemd};
+pub use host::Host;
+use host::Systemd;
 use serde::{Deserialize, Serialize};
 use std::path::Path;
 use std::time::Duration;
@@ -32,7 +33,12 @@ pub fn run_unit() -> Result<(), Error> {
         return Err(Error::NotRoot);
     }
     let installer = Installer::under(Path::new("/"));
-    Unit::open(&installer, &mut Systemd::new(&installer))?.run()
+    run_unit_on(&installer, &mut Systemd::new(&installer))
+}
+
+/// Like [`run_unit`], for any directory tree and service manager.
+pub fn run_unit_on(installer: &Installer, host: &mut dyn Host) -> Result<(), Error> {
+    Unit::open(installer, host)?.run()
 }
 
 #[derive(Serialize, Deserialize)]
