@@ -67,22 +67,34 @@ services:
 
   node1:
     <<: *replica
+    environment:
+      QUORUMSCALE_LISTEN_ADDR: 127.0.0.1:8080
+      QUORUMSCALE_METRICS_LISTEN_ADDR: 127.0.0.1:9090
+      QUORUMSCALE_CLUSTER_LISTEN_ADDR: 127.0.0.1:7946
     volumes:
-      - ./cluster/compose/node1.yaml:/etc/quorumscale/config.yaml:ro
+      - ./cluster/compose/config.yaml:/etc/quorumscale/config.yaml:ro
       - secret:/etc/quorumscale/cluster:ro
       - node1:/var/lib/quorumscale
 
   node2:
     <<: *replica
+    environment:
+      QUORUMSCALE_LISTEN_ADDR: 127.0.0.2:8080
+      QUORUMSCALE_METRICS_LISTEN_ADDR: 127.0.0.2:9090
+      QUORUMSCALE_CLUSTER_LISTEN_ADDR: 127.0.0.2:7946
     volumes:
-      - ./cluster/compose/node2.yaml:/etc/quorumscale/config.yaml:ro
+      - ./cluster/compose/config.yaml:/etc/quorumscale/config.yaml:ro
       - secret:/etc/quorumscale/cluster:ro
       - node2:/var/lib/quorumscale
 
   node3:
     <<: *replica
+    environment:
+      QUORUMSCALE_LISTEN_ADDR: 127.0.0.3:8080
+      QUORUMSCALE_METRICS_LISTEN_ADDR: 127.0.0.3:9090
+      QUORUMSCALE_CLUSTER_LISTEN_ADDR: 127.0.0.3:7946
     volumes:
-      - ./cluster/compose/node3.yaml:/etc/quorumscale/config.yaml:ro
+      - ./cluster/compose/config.yaml:/etc/quorumscale/config.yaml:ro
       - secret:/etc/quorumscale/cluster:ro
       - node3:/var/lib/quorumscale
 

@@ -77,6 +77,7 @@ mod request_id;
 mod returning;
 mod revocation;
 mod rust_client;
+mod same_file;
 mod security_abuse;
 mod security_keys;
 mod service_upgrade;

@@ -183,6 +183,21 @@ async fn setup_join_and_replace_a_replica() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root for network namespaces"]
+async fn reinstalled_server_joins_at_its_old_address() {
+    let machines = Machines::on_a_subnet().await;
+    let _first = machines.set_up(1, "setup", "sudo tailscale up").await;
+    let _second = machines.set_up(2, &machines.invite(1), "Replica 2 is one of 2 voters").await;
+    drop(machines.set_up(3, &machines.invite(1), "the cluster tolerates 1 failure").await);
+    std::fs::remove_dir_all(machines.dir(3)).expect("the files can be removed");
+
+    // The machine detects its address, which still belongs to replica 3.
+    let _third = Process::start(&mut machines.command(3, &machines.invite(1)), &machines.dir(3).join("log"));
+    eventually("replica 4 has joined", JOIN_TIMEOUT, || machines.voters(1) == [1, 2, 4]).await;
+    assert_eq!(machines.status(1)["removed"], serde_json::json!([3]));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn join_errors_suggest_a_fix() {
     let machines = Machines::new().await;
     let address = |n: u64| machines.address(n);

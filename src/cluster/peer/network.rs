@@ -337,7 +337,8 @@ fn error(status: &Status) -> Error {
         die(
             "this replica's cluster was replaced by a recovered one",
             status.message(),
-            "move its data directory away, give it a cluster.id that was never used, and add it to the new cluster",
+            "move its data directory away, give it a cluster.id that was never used, and add it to the new cluster \
+             (with cluster.servers or in a StatefulSet, only start it again once that cluster is confirmed)",
         );
     }
     match status.code() {

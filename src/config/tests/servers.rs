@@ -2,7 +2,7 @@
 
 use super::*;
 
-const SHARED: &str = "server_url: http://hs.example.com:8080\nlisten_addr: 0.0.0.0:8080\n";
+const SHARED: &str = "server_url: http://192.168.1.100:8080\nlisten_addr: 0.0.0.0:8080\n";
 
 fn shared(cluster: &str) -> String {
     format!("{SHARED}cluster: {{{cluster}}}\n")

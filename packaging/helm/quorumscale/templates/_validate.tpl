@@ -64,7 +64,7 @@
   "tls" (list "tls_cert_path" "tls_key_path" "tls_letsencrypt_hostname" "tls_letsencrypt_listen")
   "service" (list "listen_addr" "metrics_listen_addr" "cluster.load_balancer" "cluster.client_addresses" "cluster.virtual_ip")
   "persistence" (list "data_dir" "unix_socket")
-  "replicas" (list "cluster.id" "cluster.peers" "cluster.advertise_addr" "cluster.initial_state" "cluster.stateful_set")
+  "replicas" (list "cluster.id" "cluster.peers" "cluster.servers" "cluster.advertise_addr" "cluster.initial_state" "cluster.stateful_set")
   "existingSecret" (list "cluster.secret_path" "cluster.previous_secret_path")
   "backup" (list "cluster.backup")
   "relay" (list "derp.server.enabled" "derp.server.listen_addr" "derp.server.stun_listen_addr" "derp.server.hostname"
