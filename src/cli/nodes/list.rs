@@ -40,6 +40,15 @@ pub(super) struct List {
     #[arg(long, value_name = "string", value_parser = suggest::one_of(MachineProperty::NAMES))]
     #[arg(help = format!("Filter by property: {}", MachineProperty::NAMES.join(", ")))]
     property: Vec<String>,
+    /// Show only nodes whose key is still valid, and expires within this time, such as 30d
+    #[arg(long, value_name = "duration", value_parser = go_format::non_blank)]
+    expires_within: Option<String>,
+    /// Filter by client version, such as 1.102.5, or 1.102 for any patch release
+    #[arg(long, value_name = "version", value_parser = go_format::non_blank)]
+    client_version: Option<String>,
+    /// Show only clients that are older than this version, such as 1.102.0
+    #[arg(long, value_name = "version", value_parser = go_format::non_blank)]
+    older_than: Option<String>,
     /// Maximum number of nodes (default: all)
     #[arg(short, long, value_name = "uint", value_parser = go_format::positive)]
     limit: Option<NonZeroUsize>,
@@ -49,13 +58,13 @@ pub(super) struct List {
 }
 
 impl List {
-    /// Returns the filters that only the paged list supports. Each flag has the name of its parameter.
+    /// Returns the filters that only the paged list supports. Most flags have the name of their parameter.
     fn filters(&self) -> Result<Vec<(&str, &str)>, Error> {
         if self.pending && !self.status.is_empty() {
             return Err(Error::message("--pending cannot be combined with --status: use only one of them"));
         }
         let Self { search, tag, os, status, property, .. } = self;
-        let mut filters = Vec::new();
+        let mut filters: Vec<(&str, &str)> = self.recent_filters();
         for (name, values) in [("search", search), ("tag", tag), ("os", os), ("status", status), ("property", property)]
         {
             match values.as_slice() {
@@ -67,6 +76,16 @@ impl List {
             }
         }
         Ok(filters)
+    }
+
+    /// Returns the filters that servers before 0.6.0 ignore.
+    fn recent_filters(&self) -> Vec<(&str, &str)> {
+        let filters = [
+            ("expiresWithin", &self.expires_within),
+            ("clientVersion", &self.client_version),
+            ("olderThan", &self.older_than),
+        ];
+        filters.into_iter().filter_map(|(name, value)| Some((name, value.as_deref()?))).collect()
     }
 
     fn limit(&self) -> usize {
@@ -132,7 +151,11 @@ async fn fetch_pages(context: &Context<'_>, args: &List, filters: &[(&str, &str)
         let after = list.machines.last().map_or("", |machine| machine.node.id.as_str());
         let paging = [("status", status), ("sort", "id"), ("limit", limit.as_str()), ("after", after)];
         let route = V1::searchNodes.filters(&[("userId", &user)]).stale(args.stale).filters(filters).filters(&paging);
-        let MachinePage { list: page, multiple_connections, former_url } = client.call("listing nodes", route).await?;
+        let MachinePage { list: page, multiple_connections, former_url, applied_filters } =
+            client.call("listing nodes", route).await?;
+        if applied_filters.len() < args.recent_filters().len() {
+            return Err(Error::message("this server cannot filter by expiry or client version: upgrade it to 0.6.0"));
+        }
         all.multiple_connections.extend(multiple_connections);
         all.former_url.extend(former_url);
         let is_last = page.machines.is_empty() || page.machines.len() >= page.total;

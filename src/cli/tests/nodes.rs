@@ -114,3 +114,16 @@ fn approve_routes_warns_of_likely_mistakes() {
     assert!(approve("", 200).ends_with(undo));
     assert!(approve("10.0.0.0/9", 200).contains("Warning: router does not advertise 10.0.0.0/9, so"));
 }
+
+#[test]
+fn list_fails_if_the_server_ignores_a_filter() {
+    let line = "nodes list --expires-within 30d --client-version 1.102 --older-than 1.102.5";
+    let old = serving(&router());
+    let message = "this server cannot filter by expiry or client version: upgrade it to 0.6.0";
+    assert_eq!(call(line).at(&old), fails(message));
+    assert!(old.lines()[0].contains("?expiresWithin=30d&clientVersion=1.102&olderThan=1.102.5&"), "{:?}", old.lines());
+
+    let applied = ["expiresWithin", "clientVersion", "olderThan"];
+    let body = json!({"machines": [router()], "total": 1, "appliedFilters": applied});
+    assert!(call(line).at(&Fake::new(move |_| (200, body.to_string()))).out.contains("router"));
+}

@@ -80,14 +80,16 @@ impl<'v> Inventory<'v> {
         !node.expired && self.view.is_active() && connected.binary_search(&node.id).is_ok()
     }
 
+    fn expires_within(&self, node: &Node, period: Duration) -> bool {
+        node.is_expired(self.now + period) && !self.view.needs_login(node, self.now)
+    }
+
     pub fn has_status(&self, node: &Node, status: MachineStatus) -> bool {
         match status {
             MachineStatus::Online => self.is_online(node),
             MachineStatus::Offline => !self.is_online(node),
             MachineStatus::Expired => self.view.needs_login(node, self.now),
-            MachineStatus::Expiring => {
-                node.is_expired(self.now + EXPIRING_WITHIN) && !self.view.needs_login(node, self.now)
-            }
+            MachineStatus::Expiring => self.expires_within(node, EXPIRING_WITHIN),
             MachineStatus::NeedsApproval => node.awaits_approval && !node.rejected,
             MachineStatus::LockedOut => self.view.is_locked_out(node.id),
             MachineStatus::PendingRoutes => node.pending_routes().next().is_some(),
@@ -103,12 +105,15 @@ impl<'v> Inventory<'v> {
             MachineProperty::Ssh => host.json.contains(r#""sshHostKeys":[""#),
             MachineProperty::Funnel => self.published.binary_search(&node.id).is_ok(),
             MachineProperty::Ephemeral => node.ephemeral,
-            MachineProperty::UpdateAvailable => self
-                .latest_version
-                .is_some_and(|latest| host.ipn_version.parse::<ClientRelease>().is_ok_and(|own| own < latest)),
+            MachineProperty::UpdateAvailable => self.latest_version.is_some_and(|latest| is_older(node, latest)),
             MachineProperty::SecurityUpdate => host.security_update().is_some(),
             MachineProperty::ExpiryDisabled => self.view.is_expiry_disabled(node),
             MachineProperty::Wireguard => node.wireguard.is_some(),
         }
     }
+}
+
+/// Returns true if a node reports a version that is lower than `version`.
+fn is_older(node: &Node, version: ClientRelease) -> bool {
+    node.hostinfo.ipn_version.parse::<ClientRelease>().is_ok_and(|own| own < version)
 }

@@ -241,3 +241,25 @@ async fn only_admins_change_owners() {
     assert_lists(&world, "user=", &[("alice", "laptop web-10")]).await;
     assert_eq!(world.ok("GET", "/audit?limit=1", Value::Null).await["records"][0]["action"], "node.owner");
 }
+
+#[tokio::test]
+async fn filters_by_expiry_and_client_version() {
+    let world = tailnet().await;
+    let in_ten_days = jiff::Timestamp::now() + jiff::SignedDuration::from_hours(240);
+    world.ok("POST", "/node/1/expire", json!({"expiry": in_ten_days.to_string()})).await;
+    world.ok("POST", "/node/4/expire", json!({})).await;
+    let cases = [
+        ("expiresWithin=9d", ""),
+        ("expiresWithin=11d", "laptop"),
+        ("clientVersion=1.102", "web-2 web-10"),
+        ("clientVersion=1.102.5", "web-10"),
+        ("clientVersion=1.10", ""),
+        ("olderThan=1.102.5", "laptop web-2"),
+        ("olderThan=1.102.5&clientVersion=1.98", "laptop"),
+    ];
+    assert_lists(&world, "", &cases).await;
+    for query in ["expiresWithin=30", "clientVersion=latest", "olderThan=1.102"] {
+        let (_, message) = world.error("GET", &format!("/machines?{query}"), Value::Null).await;
+        assert!(message.contains("such as"), "{message}");
+    }
+}

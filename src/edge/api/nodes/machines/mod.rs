@@ -52,7 +52,7 @@ async fn list(
         };
         let multiple_connections = ids(&|id| view.has_multiple_connections(id));
         let former_url = ids(&|id| view.key_on_former_url(id).is_some());
-        Ok(Json(MachinePage { list, multiple_connections, former_url }))
+        Ok(Json(MachinePage { list, multiple_connections, former_url, applied_filters: query.recent_filters() }))
     };
     scan(search).await
 }

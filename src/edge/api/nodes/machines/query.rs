@@ -47,6 +47,15 @@ pub struct MachineQuery {
     /// Filters by property. `exit-node` and `subnets` include routes that are not approved.
     #[schemars(schema_with = "choice_schema::<MachineProperty>")]
     property: String,
+    /// Returns only nodes whose key is still valid, and expires within this time, such as `12h` or `30d`.
+    #[schemars(extend("pattern" = "^([0-9]{1,4}[wdhms])?$"))]
+    expires_within: String,
+    /// Returns only clients with this version, such as `1.102.5`, or `1.102` for any patch release.
+    #[schemars(extend("pattern" = "^([0-9]{1,9}([.][0-9]{1,9}){0,2})?$"))]
+    client_version: String,
+    /// Returns only clients that are older than this version, such as `1.102.0`.
+    #[schemars(extend("pattern" = "^([0-9]{1,9}([.][0-9]{1,9}){2})?$"))]
+    older_than: String,
     /// Returns only nodes with a higher ID. With `sort=id`, this pages through a changing tailnet without gaps.
     #[schemars(with = "formats::IdOrEmpty")]
     after: String,
@@ -87,9 +96,39 @@ impl MachineQuery {
             os: text("os", &self.os)?,
             status: choice(&self.status)?,
             property: choice(&self.property)?,
+            expires_within: parsed("expiresWithin", "a duration such as 30d", &self.expires_within, |text| {
+                quorumscale_util::duration::prometheus(text).ok()
+            })?,
+            client_version: parsed("clientVersion", "a version such as 1.102", &self.client_version, version_start)?,
+            older_than: parsed("olderThan", "a version such as 1.102.0", &self.older_than, |text| text.parse().ok())?,
             search: search(&self.search)?,
         })
     }
+
+    /// Returns the names of the given filters that servers before 0.6.0 ignore.
+    pub fn recent_filters(&self) -> Vec<String> {
+        let filters = [
+            ("expiresWithin", &self.expires_within),
+            ("clientVersion", &self.client_version),
+            ("olderThan", &self.older_than),
+        ];
+        filters.into_iter().filter(|(_, value)| !value.is_empty()).map(|(name, _)| name.into()).collect()
+    }
+}
+
+/// Parses an optional parameter. `expected` describes its valid values.
+fn parsed<'t, T>(
+    name: &str,
+    expected: &str,
+    value: &'t str,
+    parse: impl FnOnce(&'t str) -> Option<T>,
+) -> Result<Option<T>, OperationError> {
+    text(name, value)?.map(|text| parse(text).ok_or_else(|| invalid_param(name, expected, text))).transpose()
+}
+
+fn version_start(text: &str) -> Option<&str> {
+    let is_number = |part: &str| !part.is_empty() && part.bytes().all(|byte| byte.is_ascii_digit());
+    (text.split('.').count() <= 3 && text.split('.').all(is_number)).then_some(text)
 }
 
 fn choice<T: Choice>(text: &str) -> Result<Option<T>, OperationError> {

@@ -74,6 +74,10 @@ pub struct MachinePage {
     /// The nodes that still use a former `server_url`. Omitted if empty.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub former_url: Vec<String>,
+    /// Which of `expiresWithin`, `clientVersion` and `olderThan` were applied. Servers before 0.6.0 ignore them. Omitted
+    /// if empty.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub applied_filters: Vec<String>,
 }
 
 /// A response that contains one node with its details.
