@@ -40,6 +40,25 @@ struct Configuration {
     /// Configuration file to validate (default: the value of --config)
     #[arg(short, long, value_name = "string")]
     file: Option<PathBuf>,
+    #[command(flatten)]
+    strictness: Strictness,
+}
+
+#[derive(Debug, Args)]
+pub(super) struct Strictness {
+    /// Fail if there are warnings, such as for an unknown key or a value that has no effect
+    #[arg(long)]
+    strict: bool,
+}
+
+impl Strictness {
+    fn check(&self, warnings: usize) -> Result<(), Error> {
+        match warnings {
+            1 if self.strict => Err(failed("--strict allows no warnings: fix the one above")),
+            2.. if self.strict => Err(failed(&format!("--strict allows no warnings: fix the {warnings} above"))),
+            _ => Ok(()),
+        }
+    }
 }
 
 #[derive(Debug, Args)]
@@ -67,13 +86,13 @@ const VALID: &str = "Configuration is valid\n";
 pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), Error> {
     match group.command {
         Command::Config(configuration) => {
-            configuration.apply_to(context);
-            load(context)?;
+            let strictness = configuration.apply_to(context);
+            strictness.check(load(context)?.1)?;
             context.terminal.print(VALID)
         }
         Command::All(configuration) => {
-            configuration.apply_to(context);
-            configtest(context).await?;
+            let strictness = configuration.apply_to(context);
+            configtest(context, &strictness).await?;
             context.terminal.print(VALID)
         }
         Command::DerpMap(args) => {
@@ -104,22 +123,25 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
 }
 
 impl Configuration {
-    fn apply_to(self, context: &mut Context<'_>) {
+    fn apply_to(self, context: &mut Context<'_>) -> Strictness {
         context.globals.config = self.file.or(context.globals.config.take());
+        self.strictness
     }
 }
 
-/// Loads the configuration, and prints its warnings.
-pub(super) fn load(context: &mut Context<'_>) -> Result<quorumscale_config::Config, Error> {
+/// Loads the configuration, and prints its warnings. Returns their number too.
+fn load(context: &mut Context<'_>) -> Result<(quorumscale_config::Config, usize), Error> {
     let loaded = quorumscale_config::load(context.globals.config.as_deref(), &context.environment);
     let loaded = loaded.map_err(|error| failed(&error.to_string()))?;
+    let mut warnings = 0;
     for note in &loaded.notes {
         if let Notice::Warning(warning) = note {
             context.warn(warning);
+            warnings += 1;
         }
     }
     quorumscale_server::check_listeners(&loaded.config).map_err(|error| failed(&error.to_string()))?;
-    Ok(loaded.config)
+    Ok((loaded.config, warnings))
 }
 
 /// Returns the error for an invalid configuration.
@@ -127,19 +149,20 @@ pub(super) fn failed(reason: &str) -> Error {
     Error::message(format!("configuration error: {reason}"))
 }
 
-/// Checks the configuration and the files it references, as the server does at startup. Warnings are printed but don't
-/// cause a failure.
-pub(super) async fn configtest(context: &mut Context<'_>) -> Result<(), Error> {
-    let config = load(context)?;
+/// Checks the configuration and the files it references, as the server does at startup. Warnings cause a failure only
+/// with `--strict`.
+pub(super) async fn configtest(context: &mut Context<'_>, strictness: &Strictness) -> Result<(), Error> {
+    let (config, warnings) = load(context)?;
     let files = quorumscale_server::check_files(&config).await;
     for warning in &files.warnings {
         context.warn(warning);
     }
+    // `--strict` ignores this, because the delegation can depend on the server that is about to start.
     if let Some(server) = &config.dns.authoritative
         && let Some(problem) =
             delegation::problem(&config.dns.base_domain, &server.zone.name_servers, &server.resolvers).await
     {
         context.eprintln(&format!("Warning: {problem}"));
     }
-    if files.faults.is_empty() { Ok(()) } else { Err(failed(&files.text())) }
+    if files.faults.is_empty() { strictness.check(warnings + files.warnings.len()) } else { Err(failed(&files.text())) }
 }

@@ -131,7 +131,7 @@ enum Command {
     /// Show the version
     Version,
     /// Validate the configuration without starting the server
-    Configtest,
+    Configtest(check::Strictness),
     /// Validate configuration and policy files offline
     Check(check::Group),
     #[command(name = "dumpConfig", hide = true)]
@@ -259,7 +259,7 @@ impl Command {
         match self {
             Cluster(group) => group.is_status(),
             Debug(group) => group.uses_the_api(),
-            Setup(_) | Join(_) | Backup(_) | Serve(_) | Configtest | Check(_) | Generate(_) | Recorder(_)
+            Setup(_) | Join(_) | Backup(_) | Serve(_) | Configtest(_) | Check(_) | Generate(_) | Recorder(_)
             | Tailnets(_) => false,
             _ => true,
         }
@@ -327,7 +327,7 @@ fn dispatch(cli: Cli, context: &mut Context<'_>, serve: Serve) -> Result<(), Err
         Command::Serve(args) => server::serve(context, &args, serve),
         Command::Setup(args) => runtime()?.block_on(setup::run(context, &args)),
         Command::Join(args) => runtime()?.block_on(join::run(context, &args)),
-        Command::Configtest => runtime()?.block_on(check::configtest(context)),
+        Command::Configtest(strictness) => runtime()?.block_on(check::configtest(context, &strictness)),
         Command::Check(group) => runtime()?.block_on(check::run(context, group)),
         Command::Recorder(args) => recorder::run(context, args),
         Command::Version => server::version(context),

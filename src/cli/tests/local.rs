@@ -50,6 +50,20 @@ fn configtest_is_silent_on_success() {
 }
 
 #[test]
+fn strict_configtest_fails_on_warnings() {
+    assert_eq!(call("configtest --strict").run(), prints(""));
+    for line in ["configtest", "check all", "check config"] {
+        let misspelled = || call(line).env("QUORUMSCALE_LOG_LEVL", "debug");
+        assert_eq!(misspelled().run().code, 0, "{line}");
+        let output = misspelled().arg("--strict").run();
+        assert!(output.code == 1 && output.err.ends_with("no warnings: fix the one above\n"), "{line}: {output:?}");
+    }
+    let dir = tempfile::tempdir().unwrap();
+    let missing = dir.path().join("records.json");
+    assert_eq!(call("configtest --strict").env("QUORUMSCALE_DNS_EXTRA_RECORDS_PATH", missing.display()).run().code, 1);
+}
+
+#[test]
 fn configtest_reports_http_and_bad_values() {
     let output = call("configtest").env("HEADSCALE_SERVER_URL", "http://head.example.com").run();
     assert_eq!((output.code, output.out.as_str()), (0, ""));
