@@ -8,7 +8,7 @@ use super::key_expiry::{expiration, from_now};
 use super::table::{Cell, Table};
 use super::users::lookup::role_name;
 use clap::{Args, Subcommand};
-use quorumscale_api::apikeys::ListedApiKey;
+use quorumscale_api::apikeys::{KEY_START, ListedApiKey};
 use quorumscale_api::people::lifecycle::Offboarded;
 use quorumscale_api::route::V1;
 use quorumscale_api::types::ApiKey;
@@ -57,6 +57,9 @@ struct Create {
     /// Person or service that uses the key; if it names a user, the key ends with their access
     #[arg(long, value_name = "string", default_value = "")]
     owner: String,
+    /// File with a key from "generate api-key", to use instead of a new one
+    #[arg(long, value_name = "file")]
+    secret_file: Option<std::path::PathBuf>,
 }
 
 #[derive(Debug, Args)]
@@ -98,6 +101,9 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
             }
             if !args.owner.is_empty() {
                 body["owner"] = args.owner.as_str().into();
+            }
+            if let Some(path) = &args.secret_file {
+                body["secret"] = super::secret::supplied_key(KEY_START, path)?.into();
             }
             let response: CreatedKey = context.client()?.send("creating API key", V1::createApiKey, &body).await?;
             context.show(response.api_key.clone(), &response.api_key)

@@ -20,8 +20,8 @@ pub(super) struct Globals {
     /// Comma-separated server URLs to use instead of the local socket, tried in order
     #[arg(long, global = true, value_name = "urls")]
     pub(super) server: Option<String>,
-    /// API key for --server
-    #[arg(long, global = true, value_name = "string")]
+    /// API key for --server, or file:PATH
+    #[arg(long, global = true, value_name = "string", value_parser = super::secret::parse)]
     pub(super) api_key: Option<Sensitive<String>>,
     /// Tailnet to manage, if the cluster has several (default: the API key's tailnet, or "default")
     #[arg(long, global = true, value_name = "name")]

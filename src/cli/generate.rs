@@ -4,6 +4,7 @@ use super::context::Context;
 use super::error::Error;
 use super::{man, reference};
 use clap::{Args, Subcommand};
+use quorumscale_api::{apikeys, preauthkeys};
 use quorumscale_tailcfg::PrivateKey;
 use serde_json::json;
 
@@ -23,6 +24,10 @@ enum Command {
     PrivateKey,
     /// Generate a secret for the replicas of a cluster to share (cluster.secret_path)
     Secret,
+    /// Generate an API key for initial_api_key, "apikeys create --secret-file" or "apply"
+    ApiKey,
+    /// Generate an auth key for "preauthkeys create --secret-file" or "apply"
+    AuthKey,
     /// Write the man pages to a directory
     Man(man::Man),
     /// Write the command and configuration references to a directory as Markdown
@@ -35,6 +40,8 @@ pub(super) fn run(context: &mut Context<'_>, group: Group) -> Result<(), Error> 
             let key = PrivateKey::generate().reveal();
             context.show(key.clone(), &json!({ "private_key": key }))
         }
+        Command::ApiKey => show_key(context, apikeys::KEY_START),
+        Command::AuthKey => show_key(context, preauthkeys::KEY_START),
         Command::Config => context.terminal.print(&quorumscale_config::example()),
         Command::Man(man) => man::run(context, &man),
         Command::Reference(reference) => reference::run(context, &reference),
@@ -43,4 +50,9 @@ pub(super) fn run(context: &mut Context<'_>, group: Group) -> Result<(), Error> 
             context.show(secret.clone(), &json!({ "secret": secret }))
         }
     }
+}
+
+fn show_key(context: &mut Context<'_>, start: &'static str) -> Result<(), Error> {
+    let key = apikeys::NewKey::generate(start);
+    context.show(key.clone(), &json!({ "key": key }))
 }

@@ -13,7 +13,8 @@ pub(super) const EXAMPLES: &[&str] = &["join TOKEN -c two/config.yaml --address 
 
 #[derive(Debug, Args)]
 pub(super) struct Join {
-    #[arg(value_name = "TOKEN")]
+    /// Token from "cluster invite", or file:PATH
+    #[arg(value_name = "TOKEN", value_parser = super::secret::text)]
     token: Vec<String>,
     #[command(flatten)]
     machine: MachineArgs,

@@ -71,6 +71,7 @@ mod relative_time;
 mod runtime;
 mod s3;
 mod scim;
+mod secret;
 mod server;
 mod services;
 mod settings;

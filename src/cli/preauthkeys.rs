@@ -9,6 +9,7 @@ use super::identifier::{self, Identifier};
 use super::key_expiry::from_now;
 use super::{nodes, tags, users};
 use clap::{Args, Subcommand};
+use quorumscale_api::preauthkeys::KEY_START;
 use quorumscale_api::route::V1;
 use quorumscale_api::types::PreAuthKey;
 use serde::Deserialize;
@@ -70,6 +71,9 @@ struct Create {
     /// ID, name or email address of the user who owns nodes registered with this key
     #[arg(short, long, value_name = "user", default_value = "")]
     user: String,
+    /// File with a key from "generate auth-key", to use instead of a new one
+    #[arg(long, value_name = "file")]
+    secret_file: Option<std::path::PathBuf>,
 }
 
 #[derive(Debug, Args)]
@@ -130,6 +134,9 @@ async fn create(context: &mut Context<'_>, args: &Create) -> Result<(), Error> {
     }
     if !args.description.is_empty() {
         body["description"] = args.description.as_str().into();
+    }
+    if let Some(path) = &args.secret_file {
+        body["secret"] = super::secret::supplied_key(KEY_START, path)?.into();
     }
     let response: KeyResponse = client.send("creating auth key", V1::createPreAuthKey, &body).await?;
     let key = &response.pre_auth_key;

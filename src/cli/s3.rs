@@ -3,7 +3,6 @@
 use super::context::Context;
 use super::error::Error;
 use quorumscale_s3::{AddressingStyle, InvalidS3Location, S3Credentials, S3Identity, S3Target};
-use quorumscale_util::sensitive::Sensitive;
 use std::str::FromStr;
 
 #[derive(Debug, Default, PartialEq, clap::Args)]
@@ -48,16 +47,20 @@ impl S3Args {
         let url = parse(name, url)?;
         let endpoint = endpoint.map(|(name, value)| parse(name, &value)).transpose()?;
         let region = region.map(|(name, value)| parse(name, &value)).transpose()?.unwrap_or_default();
-        let access_key = variable("AWS_ACCESS_KEY_ID").zip(variable("AWS_SECRET_ACCESS_KEY"));
+        let credential = |name: &str| {
+            let value = variable(name).map(|text| super::secret::parse(&text)).transpose();
+            value.map_err(|reason| Error::message(format!("{name}: {reason}")))
+        };
+        let access_key = credential("AWS_ACCESS_KEY_ID")?.zip(credential("AWS_SECRET_ACCESS_KEY")?);
         if access_key.is_none() && !self.s3_use_role {
             return Err(Error::message(format!(
                 "using {url} needs an access key: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY (with sudo, add -E \
                  to keep them), or add --s3-use-role"
             )));
         }
-        let (access_key_id, secret) = access_key.unwrap_or_default();
-        let session_token = variable("AWS_SESSION_TOKEN").map(Sensitive::new);
-        let credentials = S3Credentials { access_key_id, secret_access_key: Sensitive::new(secret), session_token };
+        let (id, secret_access_key) = access_key.unwrap_or_default();
+        let session_token = credential("AWS_SESSION_TOKEN")?;
+        let credentials = S3Credentials { access_key_id: id.as_str().into(), secret_access_key, session_token };
         let identity = if self.s3_use_role { S3Identity::Role } else { S3Identity::AccessKey(credentials) };
         let addressing = self.s3_addressing_style.unwrap_or_default();
         let target = S3Target { url, endpoint, region, addressing, identity }.validated();

@@ -56,8 +56,8 @@ enum Command {
 
 #[derive(Debug, Args)]
 struct Create {
-    /// URL that receives the events
-    #[arg(long, value_name = "string")]
+    /// URL that receives the events, or file:PATH
+    #[arg(long, value_name = "string", value_parser = super::secret::text)]
     url: String,
     /// Send chat messages instead of JSON events: slack, mattermost, googlechat or discord
     #[arg(long, value_name = "string", default_value = "")]
@@ -70,8 +70,8 @@ struct Create {
 struct Update {
     #[command(flatten)]
     webhook: Selector,
-    /// URL that receives the events, including those that are still undelivered
-    #[arg(long, value_name = "string")]
+    /// URL that receives the events, including those that are still undelivered, or file:PATH
+    #[arg(long, value_name = "string", value_parser = super::secret::text)]
     url: Option<String>,
     /// Comma-separated events or categories, as for "webhooks create"
     #[arg(short, long, value_name = "strings", value_delimiter = ',', required_unless_present = "url")]

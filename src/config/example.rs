@@ -16,6 +16,8 @@ const HEAD: &str = "\
 # QUORUMSCALE_KEY and HEADSCALE_KEY override a key: uppercase the key, replace dots with \"_\", and
 # separate list items with spaces. Run \"quorumscale configtest\" to validate a file.
 #
+# To read a secret from a file, write file:PATH as its value.
+#
 # Tailnet-wide settings can also be stored in the cluster, where they override this file and take
 # effect without a restart. See \"quorumscale settings list\".
 ";

@@ -143,6 +143,7 @@ fn capped(mut notes: Vec<Notice>) -> Vec<Notice> {
 pub fn load(named: Option<&Path>, environment: &Environment) -> Result<LoadedConfig, LoadError> {
     let file = environment.find(named);
     let mut reader = Reader::open(file.clone(), environment)?;
+    reader.read_secret_files();
     let source = Source::new(&reader, file.as_deref(), environment);
     reader.check_key_status();
     let config = Config { file: file.clone(), ..build::config(&mut reader, source, environment.root) };
@@ -157,9 +158,13 @@ pub fn load(named: Option<&Path>, environment: &Environment) -> Result<LoadedCon
     let omitted: Vec<_> =
         STORED_ELSEWHERE.into_iter().filter(|key| !reader.is_set(key) && has_cluster(&config)).collect();
     let mut problems = std::mem::take(&mut reader.lost_restrictions);
+    let unreadable = std::mem::take(&mut reader.unreadable_secrets);
     let (mut notes, found_problems) = reader.finish();
+    let is_about = |problem: &str, key: &str| problem.split([' ', ':']).next() == Some(key);
     for problem in found_problems {
-        match omitted.iter().find(|key| problem.split([' ', ':']).next() == Some(key)) {
+        match omitted.iter().find(|key| is_about(&problem, key)) {
+            // The server reports these with the other missing files, so that `join` can still write its configuration.
+            None if unreadable.iter().any(|(key, _)| is_about(&problem, key)) => {}
             Some(key) => notes.push(Notice::Info(format!("{key} is not set here, so the cluster must store it"))),
             None => problems.push(problem),
         }
@@ -192,6 +197,8 @@ pub fn load_client(named: Option<&Path>, environment: &Environment) -> Result<Cl
     let mut reader = Reader::open(file.clone(), environment)?;
     let data_dir = build::data_dir(&mut reader, environment.root);
     let unix_socket = build::unix_socket(&mut reader, &data_dir, environment.root);
+    // The caller may not be allowed to read the server's secrets.
+    reader.read_secret_file(crate::key::CLI_API_KEY.setting);
     let cli = build::cli(&mut reader);
     let (_, problems) = reader.finish();
     match problems.is_empty() {

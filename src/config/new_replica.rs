@@ -9,7 +9,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 
 /// Replica-specific keys, which are not copied to a joining replica.
-const OWN: [&str; 23] = [
+const OWN: [&str; 24] = [
     "cli",
     "cluster.advertise_addr",
     "cluster.client_addresses",
@@ -31,6 +31,7 @@ const OWN: [&str; 23] = [
     "derp.server.region_id",
     "derp.server.region_name",
     "funnel.public_addresses",
+    "initial_api_key",
     "noise",
     "unix_socket",
 ];

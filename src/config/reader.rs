@@ -38,6 +38,8 @@ pub(super) struct Reader {
     /// The errors for unknown keys that would have restricted access, and for ambiguous lists. Only a server refuses to
     /// load such a file.
     pub(super) lost_restrictions: Vec<String>,
+    /// The keys whose secret could not be read from its file, with the reason. They keep the path as their value.
+    pub(super) unreadable_secrets: Vec<(&'static str, String)>,
 }
 
 /// An invalid value that a file may contain, but that the cluster refuses to store.
@@ -87,6 +89,7 @@ impl Reader {
             ignored: Vec::new(),
             problems: Vec::new(),
             lost_restrictions: Vec::new(),
+            unreadable_secrets: Vec::new(),
         };
         if let Some(file) = file {
             let text = load::read(&file)?;
@@ -306,6 +309,13 @@ impl Reader {
         self.values.insert(key.into(), RawValue::new(value, None));
     }
 
+    /// Changes the value of a key that is set, and keeps its source.
+    pub(super) fn replace(&mut self, key: &str, value: Value) {
+        if let Some(given) = self.values.get_mut(key) {
+            given.value = value;
+        }
+    }
+
     pub(super) fn remove(&mut self, key: &str) {
         self.values.remove(key);
     }
@@ -478,6 +488,12 @@ impl Reader {
             return None;
         };
         Some(self.resolve_path(key, &path))
+    }
+
+    /// Expands and resolves the path in `file:PATH`. Returns `None` if it refers to a variable that is not set.
+    pub(super) fn secret_path(&self, text: &str) -> Option<PathBuf> {
+        let path = self.absolute(&expand(text, &self.env)?);
+        Some(package_paths::own(&path).filter(|_| self.is_packaged).unwrap_or(path))
     }
 
     pub(super) fn absolute(&self, path: &str) -> PathBuf {

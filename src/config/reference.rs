@@ -19,6 +19,7 @@ validate the file. `config-example.yaml` is a commented example with every key.
 - In the [container image](../guides/running.md#run-a-container), if there is no file, `listen_addr` defaults to `:8080` and
   `data_dir` to `/var/lib/quorumscale`.
 - Relative paths are resolved against the file's directory. Durations are written as `90s`, `15m` or `1h30m`.
+- Every secret can [come from a file](../guides/secrets.md): write `file:PATH` as its value.
 - Text files, including those that keys refer to, can be UTF-8, or UTF-16 with a byte order mark.
 - The **Origin** column shows whether a key comes from Headscale or is specific to Quorumscale. Headscale's keys have the
   same meaning here.

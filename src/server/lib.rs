@@ -15,6 +15,7 @@ mod former_url;
 mod funnel;
 mod identity;
 mod identity_providers;
+mod initial_api_key;
 mod join_check;
 mod listen;
 mod listener_limiter;
@@ -156,6 +157,9 @@ async fn serve(mut config: Config, attempt: &mut Option<Attempt>) -> Result<(), 
         .with_virtual_ip_check(|ip| quorumscale_client_access::check_virtual_ip(ip).err().map(|e| e.to_string()))
         .with_provider_check(identity_providers::check(cluster.tailnet(), None));
     let live = start_settings(&settings, &cluster, &stop).await;
+    if let Ok(Some(key)) = initial_api_key::of(&config) {
+        boxed::spawn(stop.clone().run_until_cancelled_owned(supervised(initial_api_key::add(cluster.clone(), key))));
+    }
     if had_data {
         ownership::check_at_start(&cluster, &live).await;
     }

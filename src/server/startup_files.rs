@@ -75,6 +75,10 @@ impl FileReport {
     }
 
     fn check_keys(&mut self, config: &Config) {
+        for (key, reason) in config.source.unreadable_secrets() {
+            self.faults.push(StartError::new(*key, reason));
+        }
+        self.add("initial_api_key", super::initial_api_key::of(config).map(drop));
         if let Some(Tls::Files(files)) = &config.tls {
             self.faults.extend(TlsReload::open(files).err());
         }

@@ -22,6 +22,7 @@ pub mod process;
 pub mod processor;
 pub mod redact;
 pub mod request_id;
+pub mod secret_file;
 pub mod sensitive;
 pub mod shell;
 pub mod small_map;

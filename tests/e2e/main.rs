@@ -68,6 +68,7 @@ mod policy;
 mod posture;
 mod probes;
 mod progress;
+mod provisioning;
 mod quorum;
 mod recording;
 mod registrations;

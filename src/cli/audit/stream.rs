@@ -2,13 +2,13 @@
 
 use crate::cli::context::Context;
 use crate::cli::error::Error;
-use crate::cli::go_format;
 use crate::cli::table::{Cell, Table};
+use crate::cli::{go_format, secret};
 use clap::{Args, Subcommand};
 use quorumscale_api::route::{CURRENT_TAILNET, V2};
 use quorumscale_api::types::ZERO_TIME;
 use serde_json::{Value, json};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 #[derive(Debug, Args)]
 pub(super) struct Group {
@@ -37,8 +37,8 @@ enum Command {
 
 #[derive(Debug, Args)]
 struct Splunk {
-    /// URL of the collector's event endpoint
-    #[arg(long, value_name = "string", required = true)]
+    /// URL of the collector's event endpoint, or file:PATH
+    #[arg(long, value_name = "string", required = true, value_parser = secret::text)]
     url: String,
     /// File that contains the collector's token
     #[arg(long, value_name = "file", required = true)]
@@ -87,7 +87,7 @@ struct Batching {
 pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), Error> {
     match group.command {
         Command::SetSplunk(Splunk { url, token_file, user, batching }) => {
-            let token = read_secret("--token-file", &token_file)?;
+            let token = secret::read("--token-file", &token_file)?;
             set(context, json!({"destinationType": "splunk", "url": url, "user": user, "token": token}), batching).await
         }
         Command::SetS3(args) => {
@@ -99,23 +99,12 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
                 "s3Region": args.region,
                 "s3AuthenticationType": "accesskey",
                 "s3AccessKeyId": args.access_key_id,
-                "s3SecretAccessKey": read_secret("--secret-file", &args.secret_file)?,
+                "s3SecretAccessKey": secret::read("--secret-file", &args.secret_file)?,
             });
             set(context, request, args.batching).await
         }
         Command::Status => status(context).await,
         Command::Delete => delete(context).await,
-    }
-}
-
-/// Reads a secret from a file, because other users can see a process's arguments.
-fn read_secret(flag: &str, path: &Path) -> Result<String, Error> {
-    // The path is not quoted, in case it is the secret itself.
-    let text = quorumscale_util::text_file::read(path);
-    let text = text.map_err(|error| Error::message(format!("cannot read the file given with {flag}: {error}")))?;
-    match text.trim() {
-        "" => Err(Error::message(format!("{} is empty: write the secret to it", path.display()))),
-        secret => Ok(secret.to_owned()),
     }
 }
 

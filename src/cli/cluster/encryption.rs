@@ -54,12 +54,14 @@ impl EncryptionArgs {
         if let Some(path) = &self.key_file {
             return EncryptionKey::from_file(path).map_err(|error| Error::message(error.to_string()));
         }
-        if let Some(path) = &self.passphrase_file {
+        let variable = context.environment.env.get(PASSPHRASE_VARIABLE).filter(|text| !text.is_empty());
+        let named = variable.and_then(|text| quorumscale_util::secret_file::path(text)).map(Path::new);
+        if let Some(path) = self.passphrase_file.as_deref().or(named) {
             let text = text(path)?;
             let line = text.lines().next().unwrap_or_default();
             return Ok(EncryptionKey::Passphrase(Sensitive::new(line.to_owned())));
         }
-        if let Some(passphrase) = context.environment.env.get(PASSPHRASE_VARIABLE).filter(|text| !text.is_empty()) {
+        if let Some(passphrase) = variable {
             return Ok(EncryptionKey::Passphrase(Sensitive::new(passphrase.clone())));
         }
         if !std::io::stdin().is_terminal() {

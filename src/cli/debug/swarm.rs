@@ -27,8 +27,9 @@ pub(super) struct Swarm {
     /// Comma-separated HTTP or HTTPS URLs of the servers to distribute the nodes across (default: port 8080 on 127.0.0.1)
     #[arg(long, value_name = "urls", default_value = "http://127.0.0.1:8080", value_parser = go_format::strings)]
     servers: Vec<Vec<String>>,
-    /// Reusable auth key, or @FILE with one single-use key per line
+    /// Reusable auth key or file:PATH, or @FILE with one single-use key per line
     #[arg(long, value_name = "string", default_value = "", hide_default_value = true)]
+    #[arg(value_parser = crate::cli::secret::text)]
     auth_key: String,
     /// User to create an ephemeral auth key for, instead of --auth-key
     #[arg(short, long, value_name = "user", default_value = "0", value_parser = identifier::parse)]

@@ -459,7 +459,7 @@ Flags:
   -h, --help   help for nodes
 
 Global Flags:
-      --api-key string   API key for --server
+      --api-key string   API key for --server, or file:PATH
   -c, --config string    Configuration file (default: config.yaml in /etc/quorumscale, /etc/headscale, ~/.headscale or .)
       --force            Do not ask for confirmation
   -o, --output string    Output format: 'text', 'json', 'json-line' or 'yaml' (default: text)

@@ -14,6 +14,7 @@ mod nodes;
 mod oauth_clients;
 mod objects;
 mod operands;
+mod secrets;
 mod servers;
 mod services;
 mod typos;

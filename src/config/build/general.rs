@@ -8,7 +8,6 @@ use crate::{
 use ipnet::{IpNet, Ipv4Net, Ipv6Net};
 use quorumscale_state::Allocation;
 use quorumscale_state::setting_rules::{self, MIN_EPHEMERAL_TIMEOUT, Violation};
-use quorumscale_util::sensitive::Sensitive;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -278,22 +277,6 @@ fn older_json(reader: &mut Reader) -> bool {
     }
 }
 
-/// Reads the API key, given either inline or as `file:PATH`.
-fn api_key(reader: &mut Reader) -> Sensitive<String> {
-    const KEY: &str = "cli.api_key";
-    let text = Sensitive::new(reader.text(KEY).unwrap_or_default());
-    let Some(path) = text.strip_prefix("file:") else { return text };
-    let Some(path) = reader.expanded(KEY, path) else { return Sensitive::default() };
-    match quorumscale_util::text_file::read(&path) {
-        Ok(text) => Sensitive::new(Sensitive::new(text).trim().to_owned()),
-        // Only warn: the server doesn't need the key, and CLI commands report a missing key themselves.
-        Err(error) => {
-            reader.warn(format!("{KEY}: {}: {error}", path.display()));
-            Sensitive::default()
-        }
-    }
-}
-
 pub(crate) fn cli(reader: &mut Reader) -> CliConfig {
     let timeout = reader.get(key::CLI_TIMEOUT);
     if timeout.is_zero() {
@@ -301,7 +284,7 @@ pub(crate) fn cli(reader: &mut Reader) -> CliConfig {
     }
     CliConfig {
         address: reader.text("cli.address").unwrap_or_default(),
-        api_key: api_key(reader),
+        api_key: reader.get(key::CLI_API_KEY),
         timeout,
         insecure: reader.get(key::CLI_INSECURE),
         older_json: older_json(reader),

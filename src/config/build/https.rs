@@ -127,9 +127,15 @@ impl<'r> Fields<'r> {
 
     fn secret(&self, field: &'static str) -> Result<Secret, InvalidProvider> {
         let text = Sensitive::new(self.text(field)?);
-        Ok(text
-            .strip_prefix("file:")
-            .map_or(Secret::Text(text.clone()), |path| Secret::File(self.reader.absolute(path))))
+        Ok(self.text_or_file(&text))
+    }
+
+    fn text_or_file(&self, text: &str) -> Secret {
+        match quorumscale_util::secret_file::path(text) {
+            // An unset variable stays in the path, where the error shows it.
+            Some(path) => Secret::File(self.reader.secret_path(path).unwrap_or_else(|| self.reader.absolute(path))),
+            None => Secret::Text(Sensitive::new(text.into())),
+        }
     }
 
     fn backend(&self, config: &Config, zone: &str) -> Result<(&'static str, Backend), InvalidProvider> {
@@ -141,28 +147,25 @@ impl<'r> Fields<'r> {
             return Err(InvalidProvider::UnknownField { provider: kind.name, field: field.into(), known });
         }
         let (token, mut url) = (self.secret("api_token"), self.text("server_url"));
-        let account =
-            match kind.name {
-                "cloudflare" => Account::Cloudflare { token: token?, zone_token: self.secret("zone_token").ok() },
-                "route53" => {
-                    Account::Route53 { key_id: self.text("access_key_id")?, secret: self.secret("secret_access_key")? }
-                }
-                "hetzner" => {
-                    // A stored URL must not receive a token from the replica's environment.
-                    let variable = self.reader.variable("LIBDNS_HETZNER_TOKEN").filter(|_| url.is_err());
-                    Account::Hetzner(token.or_else(|missing| {
-                        variable.map(|it| Secret::Text(Sensitive::new(it.clone()))).ok_or(missing)
-                    })?)
-                }
-                "digitalocean" => Account::DigitalOcean(token?),
-                "desec" => Account::Desec(token?),
-                "powerdns" => {
-                    url = url.map(|url| url.trim_end_matches('/').trim_end_matches("/api/v1").into());
-                    Account::PowerDns { token: token?, server: self.text("server_id").unwrap_or("localhost".into()) }
-                }
-                "acmedns" => Account::AcmeDns(self.registrations(config.server_url.host(), &mut url)?),
-                _ => return Ok((kind.name, Backend::Updates(self.update_server(zone)?))),
-            };
+        let account = match kind.name {
+            "cloudflare" => Account::Cloudflare { token: token?, zone_token: self.secret("zone_token").ok() },
+            "route53" => {
+                Account::Route53 { key_id: self.text("access_key_id")?, secret: self.secret("secret_access_key")? }
+            }
+            "hetzner" => {
+                // A stored URL must not receive a token from the replica's environment.
+                let variable = self.reader.variable("LIBDNS_HETZNER_TOKEN").filter(|_| url.is_err());
+                Account::Hetzner(token.or_else(|missing| variable.map(|it| self.text_or_file(it)).ok_or(missing))?)
+            }
+            "digitalocean" => Account::DigitalOcean(token?),
+            "desec" => Account::Desec(token?),
+            "powerdns" => {
+                url = url.map(|url| url.trim_end_matches('/').trim_end_matches("/api/v1").into());
+                Account::PowerDns { token: token?, server: self.text("server_id").unwrap_or("localhost".into()) }
+            }
+            "acmedns" => Account::AcmeDns(self.registrations(config.server_url.host(), &mut url)?),
+            _ => return Ok((kind.name, Backend::Updates(self.update_server(zone)?))),
+        };
         let url = if kind.url.is_empty() { url? } else { url.unwrap_or(kind.url.into()) };
         Outbound::for_operators().check_url(&url).map_err(InvalidProvider::ServerUrl)?;
         Ok((kind.name, Backend::Api(Api { account, url: Sensitive::new(url.trim_end_matches('/').into()) })))

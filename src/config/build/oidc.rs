@@ -239,7 +239,7 @@ fn client_secret(reader: &mut Reader) -> Option<ClientSecret> {
             reader.problem("oidc.client_secret_path", &file.display().to_string(), reason);
             None
         }
-        (Some(text), None) => match text.strip_prefix("file:") {
+        (Some(text), None) => match quorumscale_util::secret_file::path(&text) {
             Some(path) => reader.expanded(KEY, path).map(ClientSecret::File),
             None => Some(ClientSecret::Text(text)),
         },

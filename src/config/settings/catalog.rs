@@ -208,7 +208,8 @@ declare! {
             help("The ID that the provider assigned to this server."), manual("guides/oidc#set-up-a-provider");
         OIDC_CLIENT_SECRET: Secret = "oidc.client_secret", Unset,
             "The client secret that the provider assigned to this server.",
-            replaces("oidc.client_secret_path"), example("a-secret"), in_headscale(), label("Client secret"),
+            replaces("oidc.client_secret_path"), file_read_on_use(), example("a-secret"), in_headscale(),
+            label("Client secret"),
             help("The secret that belongs to the client ID."), manual("guides/oidc#set-up-a-provider");
         OIDC_SCOPE: List = "oidc.scope", Value("openid profile email"),
             "The scopes to request. offline_access is added if the provider offers it.",

@@ -21,6 +21,18 @@ pub struct Setting {
     pub(crate) allows_spaces: bool,
     pub(crate) check: Option<fn(&str) -> bool>,
     pub(crate) remedy: Option<&'static str>,
+    pub(crate) secret_file: SecretFile,
+}
+
+/// When the file of a secret that is given as `file:PATH` is read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum SecretFile {
+    /// With the configuration. The server doesn't start without the file.
+    Required,
+    /// With the configuration. Without the file, the key is unset.
+    Optional,
+    /// Whenever the secret is used, so `build` keeps the path.
+    ReadOnUse,
 }
 
 impl Setting {
@@ -42,6 +54,7 @@ impl Setting {
             allows_spaces: false,
             check: None,
             remedy: None,
+            secret_file: SecretFile::Required,
         }
     }
 
@@ -73,6 +86,16 @@ impl Setting {
     /// Validates a text, or each item of a list. For a choice, this replaces the comparison with its values.
     pub(super) const fn check(self, is_valid: fn(&str) -> bool, remedy: &'static str) -> Self {
         Self { check: Some(is_valid), remedy: Some(remedy), ..self }
+    }
+
+    /// Lets the server start without the file that a secret names.
+    pub(super) const fn optional_file(self) -> Self {
+        Self { secret_file: SecretFile::Optional, ..self }
+    }
+
+    /// Leaves the file that a secret names to the code that uses the secret.
+    pub(super) const fn file_read_on_use(self) -> Self {
+        Self { secret_file: SecretFile::ReadOnUse, ..self }
     }
 
     /// Names the equivalent file-only key, which is ignored once this setting is stored in the cluster.

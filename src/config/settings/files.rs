@@ -55,6 +55,8 @@ pub enum SkipReason {
     Unreadable { key: &'static str, path: PathBuf, error: io::Error },
     #[error("oidc.providers: {}: {error}", path.display())]
     UnreadableClientSecret { path: PathBuf, error: io::Error },
+    #[error("{key}: {reason}")]
+    UnreadableSecret { key: &'static str, reason: String },
     #[error("{key}: more than one file is listed. Merge them, and run \"settings set {setting} --file FILE\"")]
     SeveralFiles { key: &'static str, setting: &'static str },
     #[error("{0}: the cluster already has a different value. Run \"quorumscale settings set {0} VALUE\" to change it")]
@@ -122,6 +124,10 @@ impl Config {
                 Ok(self.source.reader().absolute(&path).to_str().map(Value::from))
             }
             (Kind::Providers, Some(providers)) => self.with_client_secrets(providers).map(Some),
+            (Kind::DnsProvider, Some(fields)) => {
+                let unreadable = |reason| SkipReason::UnreadableSecret { key: setting.key, reason };
+                self.source.reader().with_secrets(fields).map(Some).map_err(unreadable)
+            }
             (_, given) => Ok(given),
         }
     }

@@ -9,6 +9,7 @@ mod declaration;
 mod files;
 mod list;
 pub(crate) mod per_replica;
+mod secret_files;
 mod source;
 pub(crate) mod typed;
 mod validate;
@@ -60,7 +61,7 @@ pub enum Kind {
     Expiry,
     Choice(&'static [&'static str]),
     Text,
-    /// Text that is stored encrypted and never shown.
+    /// Text that is stored encrypted and never shown. A file or the environment can give it as `file:PATH`.
     Secret,
     /// An absolute path.
     Directory,

@@ -72,6 +72,10 @@ declare! {
     IMPORT_ON_START: Boolean = "import_on_start", Value("true"),
         "Imports the Headscale database that this configuration names when a single server starts without users or \
          nodes.";
+    INITIAL_API_KEY: Secret = "initial_api_key", Unset,
+        "An admin's API key from \"quorumscale generate api-key\", which is valid for 90 days. It is added only if the \
+         tailnet has never had an API key.",
+        optional_file(), example("file:initial-api-key");
     UNIX_SOCKET: Path = "unix_socket",
         Derived("/run/quorumscale/quorumscale.sock for a configuration file in /etc/quorumscale, \
                  /var/run/headscale/headscale.sock when running as root, otherwise data_dir/quorumscale.sock"),
@@ -375,7 +379,7 @@ declare! {
         example("https://headscale.example.com"), in_headscale();
     CLI_API_KEY: Secret = "cli.api_key", Unset,
         "The API key for cli.address, from \"quorumscale apikeys create\".",
-        example("hskey-api-..."), in_headscale();
+        optional_file(), example("hskey-api-..."), in_headscale();
     CLI_TIMEOUT: Duration = "cli.timeout", Value("5s"),
         "How long to wait for each server to respond.",
         in_headscale();

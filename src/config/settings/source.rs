@@ -65,6 +65,11 @@ impl Source {
         self.0.file.as_deref()
     }
 
+    /// Returns the keys whose secret could not be read from its file, with the reason. A server must not start with any.
+    pub fn unreadable_secrets(&self) -> &[(&'static str, String)] {
+        &self.0.reader.unreadable_secrets
+    }
+
     /// Reloads the file from disk.
     pub fn reload(&self) -> Result<Config, LoadError> {
         let environment = Environment { directories: Vec::new(), ..self.0.environment.clone() };

@@ -11,6 +11,7 @@ mod lists;
 mod lookup;
 mod new_replica;
 mod oidc;
+mod secret_files;
 mod sections;
 mod servers;
 mod stateful_set;

@@ -7,7 +7,7 @@ use quorumscale_cluster::WriteContext;
 use quorumscale_cluster::{Cluster, WriteError};
 use quorumscale_operations::secret::NewKey;
 use quorumscale_state::people::PeopleEdit;
-use quorumscale_state::{ApiKeyId, Command, Done, Role};
+use quorumscale_state::{ApiKeyId, Command, Done, Origin, Role};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -25,6 +25,7 @@ pub async fn create(
     role: Role,
     owner: String,
     expiration: Option<jiff::Timestamp>,
+    supplied: Option<NewKey>,
 ) -> Result<NewKey, OperationError> {
     const ACTION: &str = "creating api key";
     principal.require_issuer()?;
@@ -43,11 +44,25 @@ pub async fn create(
             user,
         }
     };
-    match NewKey::create(&options.cluster, KEY_START, ctx, command).await {
+    match NewKey::create_or_add(&options.cluster, KEY_START, supplied, ctx, command).await {
         Ok((key, Done::ApiKey(_))) => Ok(key),
         Ok((_, other)) => Err(unexpected(ACTION, &other)),
         Err(error) => Err(OperationError::write(ACTION, error)),
     }
+}
+
+/// Adds the key from `initial_api_key`.
+pub async fn add_initial(cluster: &Cluster, key: &NewKey) -> Result<(), WriteError> {
+    let command = Command::CreateApiKey {
+        prefix: key.prefix.clone(),
+        hash: key.hash(),
+        expiration: Some(cluster.now() + DEFAULT_LIFETIME),
+        role: Role::Admin,
+        owner: String::new(),
+        user: None,
+    };
+    let ctx: WriteContext = Origin::new("setup", format!("replica {}", cluster.id())).into();
+    cluster.submit(ctx, command).await.map(drop)
 }
 
 pub async fn expire(options: &Options, ctx: WriteContext, action: &str, id: ApiKeyId) -> Result<(), OperationError> {

@@ -66,7 +66,12 @@ pub async fn create(
     ctx: WriteContext,
     action: &str,
     new: NewAuthKey,
+    supplied: Option<NewKey>,
 ) -> Result<(NewKey, PreAuthKey), OperationError> {
+    // A supplied key leaves a permanent record, and the tailnet has only so many.
+    if supplied.is_some() && principal.member().is_some() {
+        return Err(OperationError::forbidden("members cannot supply a key's secret: omit it, or ask an admin"));
+    }
     check_description(&new.description)?;
     // The rules for members and tokens need the latest state, as does the lookup of the caller's user.
     let is_plain = principal.member().is_none() && principal.grant().is_none() && matches!(new.user, KeyUser::Named(_));
@@ -90,7 +95,7 @@ pub async fn create(
         note: KeyNote { creator, description: new.description.clone(), disposable, replaces },
         preapproved: new.preapproved,
     };
-    match NewKey::create(&options.cluster, KEY_START, ctx, command).await {
+    match NewKey::create_or_add(&options.cluster, KEY_START, supplied, ctx, command).await {
         Ok((key, Done::PreAuthKey(created))) => Ok((key, created)),
         Ok((_, other)) => Err(unexpected(action, &other)),
         Err(error) => Err(OperationError::write(action, error)),

@@ -1,13 +1,17 @@
 //! Creates the secrets of keys, OAuth clients and console sessions: `hskey-KIND-PREFIX-SECRET`.
 //!
-//! The prefix is always random. For a request with an `Idempotency-Key`, the secret is derived from that prefix, the
+//! Unless an operator supplies the key, its prefix is random. For a request with an `Idempotency-Key`, the secret is derived from that prefix, the
 //! key, its principal and the cluster's secret. A retry finds the prefix in the cached outcome and derives the same
 //! secret, which is never stored. Once the cached outcome expires, the same `Idempotency-Key` produces an unrelated
 //! secret.
 
 use quorumscale_cluster::{Cluster, WriteContext, WriteError};
-use quorumscale_state::{Command, Done, FederatedIdentity, Refused, SecretHash, State, Time};
+use quorumscale_state::{Command, Done, FederatedIdentity, Refused, SecretHash, State, Time, key_parts};
 use quorumscale_util::sensitive::Sensitive;
+use std::collections::BTreeSet;
+
+/// Fewer than one in 10^11 random secrets has fewer different digits.
+const MIN_DISTINCT_DIGITS: usize = 10;
 
 /// A new credential. Its secret is returned only when it is created.
 pub struct NewKey {
@@ -29,7 +33,45 @@ pub struct Lifetime {
     pub expires: Time,
 }
 
+/// A supplied key that `generate` did not create. The error does not include the key.
+#[derive(Debug, thiserror::Error)]
+#[error("not a key from \"quorumscale generate {0}-key\": create one with that command, and copy all of it")]
+pub struct InvalidKey(&'static str);
+
 impl NewKey {
+    /// Returns a new key that an operator can supply.
+    pub fn generate(start: &'static str) -> String {
+        let secret = hex::encode(rand::random::<[u8; 32]>());
+        format!("{start}{}-{secret}", SecretHash::of(&secret).supplied_prefix())
+    }
+
+    /// Parses a key from [`Self::generate`]. Only a fast hash is stored, so a secret that a person chose is refused.
+    pub fn supplied(start: &'static str, text: &str) -> Result<Self, InvalidKey> {
+        let is_generated = |(prefix, secret): &(&str, &str)| {
+            secret.len() == 64
+                && secret.bytes().all(|byte| byte.is_ascii_hexdigit())
+                && BTreeSet::from_iter(secret.bytes()).len() >= MIN_DISTINCT_DIGITS
+                && SecretHash::of(secret).supplied_prefix() == *prefix
+        };
+        let parts = text.trim().strip_prefix(start).and_then(key_parts).filter(is_generated);
+        let (prefix, secret) =
+            parts.ok_or_else(|| InvalidKey(start.trim_start_matches("hskey-").trim_end_matches('-')))?;
+        Ok(Self { start, prefix: prefix.into(), secret: Sensitive::new(secret.into()), original: None })
+    }
+
+    /// Like [`Self::create`], but uses the supplied key if there is one.
+    pub async fn create_or_add(
+        cluster: &Cluster,
+        start: &'static str,
+        supplied: Option<Self>,
+        ctx: WriteContext,
+        command: impl Fn(&Self) -> Command,
+    ) -> Result<(Self, Done), WriteError> {
+        let Some(key) = supplied else { return Self::create(cluster, start, ctx, command).await };
+        let command = command(&key);
+        cluster.submit(ctx, command).await.map(|done| (key, done))
+    }
+
     /// Creates a key with `command`, and returns it with the command's outcome.
     pub async fn create(
         cluster: &Cluster,
@@ -83,9 +125,10 @@ impl NewKey {
         requested.map(Time::from_jiff).or(original).unwrap_or_else(|| Time::cluster_now() + lifetime)
     }
 
-    /// Returns the full key.
+    /// Returns the full key. A supplied one is masked, because its owner has it, and a script's output is often logged.
     pub fn text(&self) -> String {
-        format!("{}{}-{}", self.start, self.prefix, *self.secret)
+        let secret = if self.hash().supplied_prefix() == self.prefix { "***" } else { self.secret.as_str() };
+        format!("{}{}-{secret}", self.start, self.prefix)
     }
 }
 
@@ -110,6 +153,31 @@ pub fn seed(cluster: &Cluster, label: &str, ctx: &WriteContext) -> u64 {
         Some(key) => {
             let derived = cluster.derive(label, format!("seed {key}").as_bytes());
             u64::from_be_bytes(derived[..8].try_into().unwrap_or_default())
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_generated_keys_can_be_supplied() {
+        const START: &str = "hskey-api-";
+        let text = NewKey::generate(START);
+        let key = NewKey::supplied(START, &format!("{text}\n")).unwrap();
+        assert_eq!(key.text(), format!("{START}{}-***", key.prefix));
+        let with_checksum = |secret: &str| format!("{START}{}-{secret}", SecretHash::of(secret).supplied_prefix());
+        for weak in [
+            "hunter2".into(),
+            text[..text.len() - 1].into(),
+            NewKey::generate("hskey-auth-"),
+            format!("{START}0123456789ab-{}", "0123456789abcdef".repeat(4)),
+            with_checksum("hunter2"),
+            with_checksum(&"deadbeef".repeat(8)),
+        ] {
+            let error = NewKey::supplied(START, &weak).err().expect("the key should be refused").to_string();
+            assert!(error.contains("generate api-key") && !error.contains(&weak), "{error}");
         }
     }
 }

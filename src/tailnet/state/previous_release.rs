@@ -62,6 +62,12 @@ pub fn understands(command: &Command) -> bool {
     match command {
         Command::ApproveLogin { user, .. } if *user == UserId::TAGGED_DEVICES => return false,
         Command::CreatePreAuthKey { note, .. } if note.replaces.is_some() => return false,
+        // That release would not record the key, so it could be added again after a revocation.
+        Command::CreatePreAuthKey { prefix, hash, .. } | Command::CreateApiKey { prefix, hash, .. }
+            if hash.supplied_prefix() == *prefix =>
+        {
+            return false;
+        }
         Command::EditLogStream { edit: LogStreamEdit::Seal { .. } } => return false,
         Command::Absence(crate::absence::AbsenceEdit::KeepEphemeral) => return false,
         Command::EditWebhooks { edit: WebhookEdit::SetUrl { .. } } => return false,

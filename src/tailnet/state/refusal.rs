@@ -39,6 +39,13 @@ pub enum Conflict {
     Changed(String),
     #[error("this cluster is a rehearsal, which cannot be confirmed: restore the backup again with --production")]
     Rehearsal,
+    #[error(
+        "the key with the prefix {0} was added before, and cannot be added again even after it is revoked: create \
+         another with \"quorumscale generate\""
+    )]
+    KeySupplied(String),
+    #[error("the tailnet has had {0} supplied keys, which is the limit: let the server generate the secret")]
+    TooManySuppliedKeys(usize),
     /// A conflict as formats before 13 store it.
     #[error("{0}")]
     #[serde(untagged)]

@@ -35,8 +35,8 @@ fn history() -> Vec<State> {
     states
 }
 
-/// Adds the rows of an import from Headscale, a retired tag, a mark of `apply`, an upgrade's pending work and 0.5.0's
-/// key owners.
+/// Adds the rows of an import from Headscale, a retired tag, a mark of `apply`, a supplied key, an upgrade's pending
+/// work and 0.5.0's key owners.
 fn with_rare_rows(state: &State) -> State {
     let fingerprint = quorumscale_state::SecretHash::of("database");
     let import =
@@ -47,6 +47,7 @@ fn with_rare_rows(state: &State) -> State {
         ("forwarding_notice", Vec::new(), serde_json::json!(state.clock())),
         ("retired_tags", b"tag:old".into(), 1.into()),
         ("managed", b"setting:node.expiry".into(), "node.expiry".into()),
+        ("supplied_keys", b"0123456789ab".into(), true.into()),
         ("pending_links", Vec::new(), Value::Null),
         ("handover", Vec::new(), i64::MAX.into()),
         ("api_key_owners", state.api_keys().next().unwrap().id.0.to_be_bytes().into(), user.clone()),

@@ -152,6 +152,8 @@ pub(super) struct AuthKey {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub expires: Option<String>,
     #[serde(skip_serializing)]
+    pub secret_file: Option<String>,
+    #[serde(skip_serializing)]
     pub secret_output_file: Option<String>,
 }
 
@@ -164,6 +166,8 @@ pub(super) struct ApiKey {
     pub owner: String,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub expires: Option<String>,
+    #[serde(skip_serializing)]
+    pub secret_file: Option<String>,
     #[serde(skip_serializing)]
     pub secret_output_file: Option<String>,
 }

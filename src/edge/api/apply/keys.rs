@@ -9,7 +9,8 @@ use crate::rest::request::{RFC_3339, parse_timestamp};
 use crate::route::{CURRENT_TAILNET, V1, V2};
 use quorumscale_admin::auth::Permission::{Administer, ManageAuthKeys};
 use quorumscale_admin::auth_keys::check_description;
-use quorumscale_admin::formats;
+use quorumscale_admin::{api_keys, auth_keys, formats};
+use quorumscale_operations::secret::NewKey;
 use quorumscale_state::managed::{self, Kind};
 use quorumscale_state::{ApiKey, Credential, Owner, PreAuthKey, State as View, Tag, Time, UserId};
 use serde_json::{Value, json};
@@ -25,10 +26,14 @@ pub(super) fn plan(planner: &mut Planner<'_>, document: &Document) {
 struct Draft<'d> {
     kind: Kind,
     name: &'d str,
+    /// `hskey-KIND-`.
+    start: &'static str,
+    secret_file: Option<&'d String>,
     secret_output_file: Option<&'d String>,
     expires: Option<&'d str>,
     /// The expiration of the existing key, if there is one.
     existing: Option<Option<Time>>,
+    existing_prefix: Option<&'d str>,
     details: Vec<String>,
     request: ApplyRequest,
     body: Value,
@@ -49,6 +54,11 @@ impl Draft<'_> {
             self.details.extend(differences([("expires", old, expires.to_string())]));
             self.body["expiration"] = expires.to_string().into();
         }
+        if let Some(path) = self.secret_file
+            && !self.supply(planner, &subject, path, now)?
+        {
+            return Ok(None);
+        }
         if self.existing.is_some() && planner.wants_new_secret(self.secret_output_file) {
             self.details.push("gets a new secret, because its secret_output_file is empty".into());
         }
@@ -61,12 +71,41 @@ impl Draft<'_> {
         if expires.is_none_or(|end| end <= now) {
             return Err(format!("a new key needs \"expires\" in the future, as {RFC_3339}").into());
         }
-        if self.secret_output_file.is_none() {
-            return Err("the secret of a new key is shown only once: add secret_output_file to save it".into());
+        if self.secret_output_file.is_none() && self.secret_file.is_none() {
+            return Err("the secret of a new key is shown only once: add secret_output_file to save it, or supply it \
+                        in secret_file"
+                .into());
         }
         let request = self.request.with(self.body).for_entry(self.kind, self.name);
         let action = if self.existing.is_some() { ApplyAction::Replace } else { ApplyAction::Create };
         Ok(Some(ApplyStep::new(action, subject, self.details, vec![request.saving_secret(self.secret_output_file)])))
+    }
+
+    /// Puts the key from `secret_file` into the request. Returns false if there is nothing to create.
+    fn supply(&mut self, planner: &mut Planner<'_>, subject: &str, path: &str, now: Time) -> Checked<bool> {
+        if self.secret_output_file.is_some() {
+            return Err("secret_file cannot be combined with secret_output_file: remove one of them".into());
+        }
+        let text = planner.read(path)?;
+        let key = NewKey::supplied(self.start, &text).map_err(|error| format!("{path}: {error}"))?;
+        if !planner.current.was_key_supplied(&key.prefix) {
+            if self.existing.is_some() {
+                self.details.push(format!("gets the key in {path}"));
+            }
+            self.body["secret"] = text.trim().into();
+            return Ok(true);
+        }
+        let is_active = self.existing.is_some_and(|end| end.is_none_or(|end| now < end));
+        if !is_active || self.existing_prefix != Some(key.prefix.as_str()) {
+            // Not an error, because a revocation must not block the rest of the file.
+            planner.plan.warnings.push(format!(
+                "{subject} is skipped: the key in {path} has expired, was revoked or was added in another way. Write \
+                 a new key to the file"
+            ));
+        } else if !self.details.is_empty() {
+            return Err(format!("a key cannot be changed: write a new key to {path} to replace it").into());
+        }
+        Ok(false)
     }
 }
 
@@ -96,10 +135,13 @@ fn auth_key(planner: &mut Planner<'_>, entry: &document::AuthKey, id: Option<&st
     let user = if let Owner::User(id) = &owner { id.to_string() } else { String::new() };
     let draft = Draft {
         kind: Kind::AuthKey,
+        start: auth_keys::KEY_START,
+        secret_file: entry.secret_file.as_ref(),
         name,
         secret_output_file: entry.secret_output_file.as_ref(),
         expires: entry.expires.as_deref(),
         existing: existing.map(|key| key.expiration),
+        existing_prefix: existing.map(|key| key.prefix.as_str()),
         details,
         request: ApplyRequest::to(V1::createPreAuthKey),
         body: json!({
@@ -143,10 +185,13 @@ fn api_key(planner: &mut Planner<'_>, entry: &document::ApiKey, id: Option<&str>
     ]);
     let draft = Draft {
         kind: Kind::ApiKey,
+        start: api_keys::KEY_START,
+        secret_file: entry.secret_file.as_ref(),
         name: &entry.name,
         secret_output_file: entry.secret_output_file.as_ref(),
         expires: entry.expires.as_deref(),
         existing: existing.map(|key| key.expiration),
+        existing_prefix: existing.map(|key| key.prefix.as_str()),
         details,
         request: ApplyRequest::to(V1::createApiKey),
         body: json!({ "role": role.name(), "owner": owner }),

@@ -15,6 +15,7 @@ use quorumscale_admin::auth::Principal;
 use quorumscale_admin::error::OperationError;
 use quorumscale_admin::{api_keys, formats};
 use quorumscale_cluster::WriteContext;
+pub use quorumscale_operations::secret::NewKey;
 use quorumscale_state::{ApiKeyId, Refused, Role, Time, shown_part};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -83,6 +84,10 @@ struct CreateKey {
     /// The owner of the key, as shown in the audit log. If it names a user, the key ends with that user's access.
     #[schemars(with = "formats::KeyOwner")]
     owner: String,
+    /// A key from `quorumscale generate api-key`, to use instead of a new one. Each can be added only once, even if it
+    /// is deleted. The response then has the masked key.
+    #[schemars(regex(pattern = "^(hskey-api-[0-9a-f]{12}-[0-9a-f]{64})?$"))]
+    secret: String,
 }
 
 /// The maximum length of an owner label, such as a name, email address or team, in characters.
@@ -108,6 +113,12 @@ pub fn checked_owner(owner: &str) -> Result<String, OperationError> {
         return Err(invalid_field("owner", expected, owner));
     }
     Ok(owner.trim().into())
+}
+
+/// Parses the `secret` of a new auth key or API key, unless it is empty.
+pub(crate) fn supplied_key(start: &'static str, text: &str) -> Result<Option<NewKey>, OperationError> {
+    let key = (!text.is_empty()).then(|| NewKey::supplied(start, text)).transpose();
+    key.map_err(|error| OperationError::bad_request("invalid secret").because(error))
 }
 
 fn invalid_field(name: &str, reason: impl std::fmt::Display, got: &str) -> OperationError {
@@ -145,7 +156,8 @@ async fn create(
     Body(body): Body<CreateKey>,
 ) -> Result<Json<ApiKeyAnswer>, OperationError> {
     let (role, owner) = (checked_role(&body.role)?, checked_owner(&body.owner)?);
-    let key = api_keys::create(&options, &principal, ctx, role, owner, body.expiration).await?;
+    let supplied = supplied_key(KEY_START, &body.secret)?;
+    let key = api_keys::create(&options, &principal, ctx, role, owner, body.expiration, supplied).await?;
     Ok(Json(ApiKeyAnswer { api_key: key.text() }))
 }
 

@@ -82,6 +82,10 @@ struct CreateKey {
     /// attributes. Cannot be combined with `user`, `aclTags`, `reusable` or `ephemeral`.
     #[schemars(with = "formats::IdOrEmpty")]
     replaces: String,
+    /// A key from `quorumscale generate auth-key`, to use instead of a new one. Each can be added only once, even if it
+    /// is deleted. The response then has the masked key.
+    #[schemars(regex(pattern = "^(hskey-auth-[0-9a-f]{12}-[0-9a-f]{64})?$"))]
+    secret: String,
 }
 
 #[derive(Default, Deserialize, JsonSchema)]
@@ -111,7 +115,9 @@ async fn create(
     ctx: WriteContext,
     Body(body): Body<CreateKey>,
 ) -> Result<Json<PreAuthKeyAnswer>, OperationError> {
-    let CreateKey { user, reusable, ephemeral, preapproved, expiration, acl_tags, description, replaces } = body;
+    let CreateKey { user, reusable, ephemeral, preapproved, expiration, acl_tags, description, replaces, secret } =
+        body;
+    let supplied = super::apikeys::supplied_key(KEY_START, &secret)?;
     let user = match principal.member() {
         Some(member) => Some(members::require_self(&options.cluster.view(), member, &user)?),
         None if user.is_empty() => None,
@@ -131,7 +137,7 @@ async fn create(
     };
     let expiry = KeyExpiry::At(expiration);
     let new = NewAuthKey { user, tags, reusable, ephemeral, preapproved, description, expiry };
-    let (key, created) = auth_keys::create(&options, &principal, ctx, "creating pre-auth key", new).await?;
+    let (key, created) = auth_keys::create(&options, &principal, ctx, "creating pre-auth key", new, supplied).await?;
     let rendered = render::pre_auth_key(&options.cluster.view(), &created);
     Ok(Json(PreAuthKeyAnswer { pre_auth_key: types::PreAuthKey { key: key.text(), ..rendered } }))
 }

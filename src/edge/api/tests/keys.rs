@@ -113,3 +113,27 @@ async fn api_key_errors_match_headscale() {
     let both = (400, "provide either id or prefix, not both".into());
     assert_eq!(error(json!({"id": "1", "prefix": "x"})).await, both);
 }
+
+#[tokio::test]
+async fn supplied_keys_stay_revoked() {
+    let world = World::new();
+    for (path, start, mut body) in
+        [("/apikey", "hskey-api-", json!({})), ("/preauthkey", "hskey-auth-", json!({"aclTags": ["tag:web"]}))]
+    {
+        let key = quorumscale_operations::secret::NewKey::generate(start);
+        let (shown, secret) = key.rsplit_once('-').unwrap();
+        body["secret"] = format!("{shown}-{}", "0123456789abcdef".repeat(4)).into();
+        assert_eq!(world.error("POST", path, body.clone()).await.0, 400);
+
+        body["secret"] = key.as_str().into();
+        let response = world.ok("POST", path, body.clone()).await.to_string();
+        assert!(response.contains(&format!("{shown}-***")), "{response}");
+        let values: Vec<_> = world.cluster.view().rows().filter_map(|row| row.value).collect();
+        assert!(!values.iter().any(|value| String::from_utf8_lossy(value).contains(secret)), "the secret is stored");
+
+        let deletion = if path == "/apikey" { "/apikey/?id=1" } else { "/preauthkey?id=1" };
+        world.ok("DELETE", deletion, Value::Null).await;
+        let (status, message) = world.error("POST", path, body).await;
+        assert!(status == 409 && message.contains("was added before"), "{status}: {message}");
+    }
+}

@@ -110,7 +110,7 @@ async fn create_auth_key(
     let requested = (params.expiry_seconds > 0).then(|| Duration::from_secs(params.expiry_seconds));
     let (expiry, description) = (KeyExpiry::After { requested, default: DEFAULT_LIFETIME }, params.description);
     let new = NewAuthKey { user: KeyUser::Caller, tags, reusable, ephemeral, preapproved, description, expiry };
-    let (key, created) = auth_keys::create(options, principal, ctx, "creating auth key", new).await?;
+    let (key, created) = auth_keys::create(options, principal, ctx, "creating auth key", new, None).await?;
     Ok(TailnetKey { key: Some(key.text()), ..auth_key(&created, Time::cluster_now()) })
 }
 

@@ -150,7 +150,7 @@ fn locate(sources: &Sources) -> Result<DataLocation, ReadError> {
         (Some(path), _) => DataLocation::File(path.into()),
         (None, HeadscaleDatabase::Sqlite(Some(path))) => DataLocation::File(sources.find(path)),
         (None, HeadscaleDatabase::Sqlite(None)) => return Err(ReadError::NoDatabase),
-        (None, HeadscaleDatabase::Postgres(access)) => DataLocation::Server(postgres::of_config(access).into()),
+        (None, HeadscaleDatabase::Postgres(access)) => DataLocation::Server(postgres::of_config(access)?.into()),
     })
 }
 

@@ -33,11 +33,11 @@ pub fn of_url(url: &str) -> Result<Config, DatabaseError> {
         origin: "the PostgreSQL URL".into(),
         reason: format!("{}; expected postgres://USER:PASSWORD@HOST/DATABASE", explain(&error)),
     })?;
-    Ok(with_password(server))
+    with_password(server)
 }
 
 /// Builds the connection settings from Headscale's configuration.
-pub fn of_config(access: &HeadscalePostgres) -> Config {
+pub fn of_config(access: &HeadscalePostgres) -> Result<Config, DatabaseError> {
     let mut server = Config::new();
     server.host(&access.host).user(&access.user).dbname(&access.name);
     server.ssl_mode(if access.tls { SslMode::Require } else { SslMode::Disable });
@@ -51,11 +51,15 @@ pub fn of_config(access: &HeadscalePostgres) -> Config {
 }
 
 /// Falls back to the password in `PGPASSWORD`, as PostgreSQL's own tools do.
-fn with_password(mut server: Config) -> Config {
-    if let (None, Ok(password)) = (server.get_password(), std::env::var("PGPASSWORD")) {
-        server.password(password);
+fn with_password(mut server: Config) -> Result<Config, DatabaseError> {
+    if let (None, Ok(text)) = (server.get_password(), std::env::var("PGPASSWORD")) {
+        let password = quorumscale_util::secret_file::resolve(&text).map_err(|error| DatabaseError::Postgres {
+            origin: "the file in PGPASSWORD".into(),
+            reason: error.to_string(),
+        })?;
+        server.password(password.as_str());
     }
-    server
+    Ok(server)
 }
 
 /// Returns a description of the server for use in messages. The password is omitted.

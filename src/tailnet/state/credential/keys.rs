@@ -1,6 +1,6 @@
 //! The owners of API keys. A key works only while its owner has access.
 
-use super::disposable_keys;
+use super::{disposable_keys, supplied_keys};
 use crate::apply::Transaction;
 use crate::login::{replacement, self_service};
 use crate::people::assets::AssetId;
@@ -161,6 +161,7 @@ pub(crate) fn create_pre_auth_key(
         Owner::Tags(tags) if tags.is_empty() => return Err(Refused::NoTags),
         _ => {}
     }
+    supplied_keys::record(txn, prefix, hash)?;
     if txn.pre_auth_key_by_prefix(prefix).is_some() {
         return Err(Refused::KeyPrefixTaken);
     }
@@ -249,6 +250,7 @@ pub(crate) fn create_api_key(
     expiration: Option<Time>,
     Holder { role, owner, user }: Holder,
 ) -> Outcome {
+    supplied_keys::record(txn, prefix, hash)?;
     if txn.api_key_by_prefix(prefix).is_some() {
         return Err(Refused::KeyPrefixTaken);
     }

@@ -12,6 +12,7 @@ pub(crate) mod retired_tags;
 pub(crate) mod revocation;
 pub(crate) mod role;
 pub(crate) mod scope;
+pub(crate) mod supplied_keys;
 
 use crate::access_token::{Grant, Token};
 use crate::{ApiKeyId, AuditAuthor, Role, State, Time, UserId};

@@ -30,7 +30,7 @@ use super::{
     WebhookQueues, Webhooks, Withdrawals,
 };
 use super::{AllowListTable, Confirmations, CopyStatusTable, GenerationTable, UpgradeTable};
-use super::{LoginNames, Managed, PolicyNames};
+use super::{LoginNames, Managed, PolicyNames, SuppliedKeys};
 use crate::{
     ApiKeyId, AuditTarget as Target, AuthKeyId, ConsoleSessionKind, NodeId, Owner, UserId, audit, funnel_domains,
     people, policy_names, setting_references, sharing, trash,
@@ -158,6 +158,7 @@ declare! {
         names_user(Handled, |it| it.owner.user_mut()),
         names_user(Stays, |it| it.note.creator.as_mut()),
     ];
+    SuppliedKeys: Counted, Portable, unaudited(), [];
     AuthKeyUses: Counted, Portable, unaudited(), [part_of(Parent::AuthKey, Cascade)];
     AuthKeyCreators: Counted, Portable, audited(|id| Target::AuthKey(AuthKeyId(*id)), audit::fields::creator), [
         part_of(Parent::AuthKey, Cascade),

@@ -319,6 +319,7 @@ tables! {
     143 GenerationTable generation: Single<(), crate::generation::GenerationRecord>, index::none, write_set::none;
     150 UpgradeTable upgrade: Single<(), crate::upgrade::Upgrade>, index::none, write_set::none;
     160 Managed managed: ByKey<String, String>, index::none, write_set::none;
+    170 SuppliedKeys supplied_keys: ByKey<String, bool>, index::none, write_set::none;
 }
 
 pub(crate) fn row<T: Table>(key: impl Borrow<T::Key>, record: &T::Record) -> Row {

@@ -134,3 +134,16 @@ fn session_without_issuer_ends_at_a_revocation_or_the_upgrade() {
     assert_eq!(sessions(&world), ["new"]);
     assert_eq!(world.refused(start("old", None)), Refused::CredentialRevoked);
 }
+
+#[test]
+fn supplied_key_is_added_only_once() {
+    let mut world = World::new();
+    let hash = SecretHash::of("supplied");
+    let (prefix, owner) = (hash.supplied_prefix(), String::new());
+    let create = Command::CreateApiKey { prefix, hash, expiration: None, role: Role::Admin, owner, user: None };
+    assert!(!quorumscale_state::previous_release::understands(&create) && !world.state.has_had_api_key());
+    world.ok(create.clone());
+    world.ok(Command::DeleteApiKey { id: ApiKeyId(1) });
+    assert_eq!(world.refused(create), Refused::from(quorumscale_state::Conflict::KeySupplied(hash.supplied_prefix())));
+    assert!(world.state.has_had_api_key());
+}
