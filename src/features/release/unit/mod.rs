@@ -166,13 +166,14 @@ impl<'a> Unit<'a> {
         key.ancestors().take(2).try_for_each(files::require_protected)?;
         let (manifest, platform) = (self.installer.staged_manifest()?, self.installer.platform());
         self.record.status.version = manifest.version.to_string();
-        let installed = self.host.installed_version()?;
-        manifest.check_not_older(&installed)?;
         self.trees.take_package(&manifest.package(platform)?)?;
         // Otherwise, the health check would say nothing about the new release.
         self.retry(|host| host.is_healthy().then_some(()).ok_or(Error::Unhealthy))?;
         self.host.unpack(&self.trees.package, platform, &self.trees.new)?;
         self.trees.save_previous()?;
+        // This comes last, because the server can prolong the steps above until root has installed a newer release.
+        let installed = self.host.installed_version()?;
+        manifest.check_not_older(&installed)?;
         self.record.status.previous_version = installed.to_string();
         Ok(())
     }
@@ -212,6 +213,9 @@ impl<'a> Unit<'a> {
         self.restart();
         // The previous release exits without changing anything if the data has already moved to the new format.
         if self.record.was_healthy && self.settle() == Health::Crashing {
+            if !self.trees.is_either_installed() {
+                return self.give_way();
+            }
             self.trees.install_new()?;
             self.restart();
             let reason =

@@ -24,6 +24,8 @@ struct Machine {
     broken: String,
     /// The number of calls after which the power fails.
     power: Option<u32>,
+    /// The binary that root installs while the unit is next waiting.
+    installed_by_root: Option<&'static str>,
 }
 
 impl Machine {
@@ -86,6 +88,10 @@ impl Host for Machine {
     fn pause(&mut self) {
         self.seconds += 5;
         self.crashes += u64::from(self.is_crashing());
+        if let Some(program) = self.installed_by_root.take() {
+            write(&self.root.join(PROGRAM), program);
+            self.running = program.into();
+        }
     }
 }
 
@@ -116,6 +122,7 @@ impl World {
             registered: Vec::new(),
             broken: String::new(),
             power: None,
+            installed_by_root: None,
         };
         Self { installer: Installer::under(dir.path()), dir, machine }
     }
@@ -314,6 +321,21 @@ fn never_undoes_a_manual_upgrade() {
     assert_eq!(world.request(1, Action::RollBack).reason.as_deref(), Some(REPLACED));
     world.assert_at_rest("0.8.0 works");
     assert!(world.machine.registered.is_empty());
+}
+
+#[test]
+fn never_undoes_a_manual_upgrade_during_a_wait() {
+    let mut world = World::new();
+    (world.machine.running, world.machine.installed_by_root) = ("0.6.0 hangs".into(), Some("0.8.0 works"));
+    let status = world.install(1, "0.7.0 works");
+    assert!(status.reason.as_ref().unwrap().contains("older than the installed 0.8.0"), "{status:?}");
+    assert_eq!(world.machine.program(), "0.8.0 works");
+
+    let mut world = World::new();
+    world.install(1, "0.7.0 works");
+    (world.machine.broken, world.machine.installed_by_root) = (OLD.into(), Some("0.8.0 crashes"));
+    assert_eq!(world.request(1, Action::RollBack).reason.as_deref(), Some(REPLACED));
+    assert_eq!(world.machine.program(), "0.8.0 crashes");
 }
 
 #[test]
