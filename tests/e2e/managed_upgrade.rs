@@ -204,6 +204,10 @@ async fn refuses_untrusted_releases_and_reports_new_ones() {
     cluster.cli(1, &format!("settings set upgrade.release_url {url}/latest"));
     cluster.status_contains(1, "release 99.0.0 is available", true).await;
     cluster.refuses(1, &format!("cluster upgrade start {url}/unsigned"), "has no SHA256SUMS.minisig");
+    let units = cluster.replica_dir(3).join("host/etc/systemd/system");
+    std::fs::create_dir_all(&units).unwrap();
+    std::os::unix::fs::symlink("/dev/null", units.join("quorumscale-install.path")).unwrap();
+    cluster.refuses(1, &format!("cluster upgrade start {url}/release"), "replica 3: only root may upgrade");
     assert!(cluster.cli(1, "cluster upgrade status").contains("No upgrade"));
 }
 

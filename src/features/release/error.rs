@@ -16,6 +16,11 @@ pub enum Error {
     InvalidKey(PathBuf),
     #[error("a user other than root can change {}: make root its owner, and run \"chmod go-w\" on it", .0.display())]
     UnprotectedKey(PathBuf),
+    #[error(
+        "only root may upgrade this server: run the release's install.sh there, or \"systemctl unmask \
+         quorumscale-install.path\" and \"systemctl start quorumscale-install.path\""
+    )]
+    Masked,
     #[error("the release is not signed: SHA256SUMS.minisig is not a minisign signature. Use a published release")]
     Unsigned,
     #[error("the release was modified, or is not signed with a pinned key: download it again from its publisher")]

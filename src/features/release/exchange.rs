@@ -90,8 +90,12 @@ impl Installer {
         }
     }
 
-    /// Reads the keys that root has pinned.
+    /// Reads the keys that root has pinned. Fails if root has masked the unit, which then may install nothing.
     pub fn keys(&self) -> Result<Keys, Error> {
+        let mask = |directory: &str| self.root.join(directory).join("systemd/system/quorumscale-install.path");
+        if ["etc", "run"].into_iter().any(|it| fs::read_link(mask(it)).is_ok_and(|to| to == Path::new("/dev/null"))) {
+            return Err(Error::Masked);
+        }
         let path = self.key_path();
         match fs::read_to_string(&path) {
             Ok(text) => Keys::parse(&text).ok_or(Error::InvalidKey(path)),

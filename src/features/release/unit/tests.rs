@@ -200,7 +200,12 @@ fn installs_the_verified_copy_once_and_finishes() {
 #[test]
 fn refuses_releases_that_root_has_not_approved() {
     type Change = fn(&World);
-    let cases: [(&str, Change); 10] = [
+    let cases: [(&str, Change); 11] = [
+        ("only root may upgrade", |world| {
+            let units = world.dir.path().join("etc/systemd/system");
+            fs::create_dir_all(&units).unwrap();
+            symlink("/dev/null", units.join("quorumscale-install.path")).unwrap();
+        }),
         ("not signed with a pinned key", |world| world.stage_by(&Publisher::new(2), "0.7.0 works")),
         ("older than the installed 0.6.0", |world| world.stage_by(&Publisher::new(1), "0.5.9 works")),
         ("older than the installed 0.6.0", |world| world.stage_by(&Publisher::new(1), "0.6.0-rc.1 works")),
