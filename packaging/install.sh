@@ -163,6 +163,8 @@ install_package() {
   else
     dpkg --force-confdef --force-confold -i "$work/$file" || fail "dpkg could not install the package: see above"
   fi
+  # The package does this too, but apt skips it if dpkg already lists its version.
+  rm -f /var/lib/quorumscale-installer/dpkg-failure.json
 }
 
 install_archive() {

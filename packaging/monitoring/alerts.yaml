@@ -287,6 +287,14 @@ groups:
           summary: "An upgrade has failed, or is still rolling back."
           action: "\"cluster upgrade status\" shows the reason and each replica's release."
 
+      - alert: QuorumscaleUpgradeNotRecorded
+        expr: quorumscale_status_problem{job="quorumscale", kind="dpkg"} == 1
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "dpkg on {{ $labels.instance }} has not recorded an upgrade, so apt could install an older release."
+          action: "As root on that server, run the release's install.sh. \"cluster status\" shows dpkg's error."
+
       - alert: QuorumscaleNewRelease
         expr: max(quorumscale_status_problem{job="quorumscale", kind="new-release"}) == 1
         for: 3h

@@ -212,6 +212,16 @@ async fn refuses_untrusted_releases_and_reports_new_ones() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn status_shows_another_replicas_dpkg_failure_until_it_is_fixed() {
+    let hosts = Hosts::start().await;
+    let failure = hosts.installer(2).status_path().with_file_name("dpkg-failure.json");
+    std::fs::write(&failure, r#""dpkg failed: it is locked""#).unwrap();
+    hosts.cluster.status_contains(1, "replica 2: dpkg has not recorded", true).await;
+    std::fs::remove_file(failure).unwrap();
+    hosts.cluster.status_contains(1, "dpkg", false).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn restarts_all_upgraded_replicas_again_if_one_crashes() {
     let mut hosts = Hosts { crashes_at: Some(1), ..Hosts::start().await };
     let command = hosts.begin(&hosts.cluster.dir().join("release").to_string_lossy()).await;

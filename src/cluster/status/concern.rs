@@ -33,6 +33,8 @@ pub enum Concern {
     DnsProvider,
     /// The leader cannot update the records of `server_url`.
     DnsRecords,
+    /// dpkg has not recorded the release that `cluster upgrade start` installed.
+    Dpkg,
     FormatHeld,
     FormerUrl,
     IdentityProviders,

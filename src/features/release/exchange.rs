@@ -127,6 +127,11 @@ impl Installer {
         files::read_json(&self.status_path())
     }
 
+    /// Returns the reason if dpkg has not recorded the release that the unit installed last.
+    pub fn dpkg_failure(&self) -> Result<Option<String>, Error> {
+        files::read_json(&self.dpkg_failure_path())
+    }
+
     pub(crate) fn staged_manifest(&self) -> Result<Manifest, Error> {
         let read = |name: &str| files::read_untrusted(&self.staging_dir().join(name), MAX_MANIFEST_SIZE);
         Manifest::verify(&self.keys()?, &read(CHECKSUMS)?, &read(SIGNATURE)?)
@@ -138,6 +143,11 @@ impl Installer {
 
     pub(crate) fn request_path(&self) -> PathBuf {
         self.staging_dir().join("request.json")
+    }
+
+    /// The package and `install.sh` delete this file.
+    pub(crate) fn dpkg_failure_path(&self) -> PathBuf {
+        self.status_path().with_file_name("dpkg-failure.json")
     }
 
     /// Returns the path of the status, in a directory that only root can change.

@@ -5,6 +5,7 @@
 //! | `coordinator` | The leader | Polls the replicas, and writes the steps that `state::upgrade::decide` returns |
 //! | `agent` | Every replica | Does the replica's duty through the privileged installer, and reports the result |
 //! | `staging` | Every replica | Receives or downloads the replica's package, and verifies it |
+//! | `dpkg` | Every replica | Reports a release that dpkg has not recorded |
 //! | `release_check` | Every replica | Reports a new release, if `upgrade.release_url` is set |
 //!
 //! None of them remembers anything that a restart would lose. The cluster's progress is in the state, and a host's is
@@ -12,6 +13,7 @@
 
 mod agent;
 mod coordinator;
+mod dpkg;
 mod release_check;
 mod staging;
 
@@ -38,6 +40,7 @@ pub fn start(
 ) {
     let (installer, for_check) = (Installer::of_this_service(), outbound.clone());
     if let Some(installer) = installer.clone() {
+        spawn_cancellable(stop, dpkg::report_failure(cluster.clone(), installer.clone()));
         spawn_cancellable(stop, agent::finish_forgotten(cluster.clone(), installer));
     }
     spawn_restarting(stop, cluster, "the upgrade's coordinator", coordinator::run);

@@ -250,8 +250,8 @@ impl<'a> Unit<'a> {
         if self.phase() == Phase::Finished && is_debian && self.trees.is_new_installed() {
             let package = self.trees.package.clone();
             if let Err(error) = self.retry(|host| host.register(&package)) {
-                let reason = format!("the release is installed, but {error}. As root, run its install.sh");
-                self.enter(Phase::Finished, Some(reason))?;
+                eprintln!("{error}");
+                files::write_json(&self.installer.dpkg_failure_path(), &error.to_string())?;
             }
         }
         self.trees.remove()

@@ -20,6 +20,7 @@ struct Machine {
     crashes: u64,
     seconds: u64,
     registered: Vec<String>,
+    is_dpkg_locked: bool,
     /// The binary that exits at startup regardless of its text.
     broken: String,
     /// The number of calls after which the power fails.
@@ -63,6 +64,9 @@ impl Host for Machine {
 
     fn register(&mut self, package: &Path) -> Result<(), Error> {
         self.use_power();
+        if self.is_dpkg_locked {
+            return Err(Error::Program { name: "dpkg".into(), reason: "it is locked".into() });
+        }
         self.registered.push(fs::read_to_string(package).unwrap());
         Ok(())
     }
@@ -120,6 +124,7 @@ impl World {
             crashes: 0,
             seconds: 0,
             registered: Vec::new(),
+            is_dpkg_locked: false,
             broken: String::new(),
             power: None,
             installed_by_root: None,
@@ -195,6 +200,20 @@ fn installs_the_verified_copy_once_and_finishes() {
     assert_eq!(world.request(1, Action::RollBack).phase, Phase::Finished);
     world.assert_at_rest("0.7.0 works");
     assert_eq!((world.machine.restarts, world.machine.registered), (1, vec!["0.7.0 works".to_owned()]));
+}
+
+#[test]
+fn finishes_and_reports_it_if_dpkg_fails() {
+    for is_dpkg_locked in [false, true] {
+        let mut world = World::new();
+        world.machine.is_dpkg_locked = is_dpkg_locked;
+        world.install(1, "0.7.0 works");
+        let status = world.request(1, Action::Finish);
+        assert_eq!((status.phase, status.reason), (Phase::Finished, None));
+        world.assert_at_rest("0.7.0 works");
+        let failure = world.installer.dpkg_failure().unwrap();
+        assert_eq!(failure.as_deref(), is_dpkg_locked.then_some("dpkg failed: it is locked"));
+    }
 }
 
 #[test]
