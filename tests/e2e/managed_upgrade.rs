@@ -2,6 +2,7 @@
 //!
 //! Each host has a directory tree with a file in place of the binary, and every restart runs the binary under test.
 
+use crate::console::{PAGE_TIMEOUT, signed_in};
 use crate::support::{Cluster, Settings, eventually};
 use axum::extract::Path as UrlPath;
 use axum::http::StatusCode;
@@ -258,4 +259,45 @@ async fn restarts_continue_after_a_closed_terminal_and_a_power_failure() {
     assert!(hosts.cluster.cli(2, &format!("cluster upgrade start {release}")).contains("is finished"));
     let audit = hosts.cluster.cli(1, "audit list");
     assert_eq!([audit.matches("upgrade.start").count(), audit.matches("upgrade.finish").count()], [1, 1]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn console_starts_cancels_and_finishes_an_upgrade() {
+    const SUBMIT: &str = "dialog[open] button.main";
+    let mut hosts = Hosts::start().await;
+    hosts.publish("foreign", 2, VERSION);
+    hosts.cluster.cli(1, "settings set outbound.allowed_networks 127.0.0.1/32");
+    let url = serve_releases(hosts.cluster.dir().into()).await;
+    let browser = signed_in(&hosts.cluster, 1, "admin").await;
+    let start = async || {
+        browser.fill("#field-url", &format!("{url}/release")).await;
+        // The form stays open until every replica has passed its first join check.
+        let submit = format!("document.querySelector('{SUBMIT}:not([aria-busy])')?.click()");
+        browser.until(&format!("({submit}, !document.querySelector('dialog[open] form'))"), PAGE_TIMEOUT).await;
+        browser.shows("Upgrade in progress", PAGE_TIMEOUT).await;
+    };
+    browser.press("Cluster").await;
+    browser.press("Start an upgrade").await;
+    browser.fill("#field-url", &format!("{url}/foreign")).await;
+    browser.click(SUBMIT).await;
+    browser.shows("is not signed with a pinned key", PAGE_TIMEOUT).await;
+
+    // No installer runs yet, so the upgrade stays at its first replica.
+    start().await;
+    browser.shows(&format!("Installing {VERSION} on replica"), TIMEOUT).await;
+    browser.press("Roll back").await;
+    browser.click(SUBMIT).await;
+    browser.shows("Abandon rollback", PAGE_TIMEOUT).await;
+    hosts.serve_until(|hosts| hosts.progress()["phase"] == "rolled-back").await;
+    browser.reload().await;
+    browser.shows("was rolled back", PAGE_TIMEOUT).await;
+
+    browser.press("Start an upgrade").await;
+    start().await;
+    hosts.serve_until(|hosts| hosts.progress()["phase"] == "waiting").await;
+    browser.reload().await;
+    browser.shows("and can still go back", PAGE_TIMEOUT).await;
+    browser.press("Finish now").await;
+    browser.click(SUBMIT).await;
+    browser.shows(&format!("The upgrade to {VERSION} is finished"), PAGE_TIMEOUT).await;
 }
