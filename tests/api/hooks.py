@@ -1,7 +1,9 @@
 """Hooks that give `schemathesis` information that the OpenAPI document cannot express."""
 
+import hashlib
 import ipaddress
 import os
+import re
 import subprocess
 from urllib.parse import urlencode
 
@@ -42,7 +44,7 @@ def before_call(context: schemathesis.HookContext, case: schemathesis.Case, kwar
     """Replaces empty path parameters with an unknown ID, because the path would otherwise name another operation.
 
     Links copy them from responses, where an empty ID means "none", as in the inbox item of a pending login. Also
-    redirects the operations in `SPARES`.
+    redirects the operations in `SPARES`, and gives supplied keys their checksum.
     """
     spares = SPARES.get((case.method.upper(), case.operation.path.removeprefix("/api/v1")), {})
     for name, value in (case.path_parameters or {}).items():
@@ -50,6 +52,17 @@ def before_call(context: schemathesis.HookContext, case: schemathesis.Case, kwar
             case.path_parameters[name] = "0"
         elif str(value) in spares:
             case.path_parameters[name] = spares[str(value)]
+    if isinstance(case.body, dict) and isinstance(case.body.get("secret"), str):
+        case.body["secret"] = with_checksum(case.body["secret"])
+
+
+def with_checksum(key: str) -> str:
+    """Turns a key that matches the pattern into one that `quorumscale generate` could create. Other text is unchanged."""
+    match = re.fullmatch(r"(hskey-(?:api|auth)-)[0-9a-f]{12}-[0-9a-f]{64}", key)
+    if not match:
+        return key
+    secret = hashlib.sha256(key.encode()).hexdigest()
+    return f"{match[1]}{hashlib.blake2s(secret.encode()).hexdigest()[:12]}-{secret}"
 
 
 def prefix(address, length):
