@@ -69,6 +69,10 @@ pub(super) fn proposals(state: &State) -> Vec<Proposal> {
                     resource: quorumscale_state::revision::Resource::Policy,
                     revision: "1".into(),
                 }),
+                entry: Some(quorumscale_state::managed::Entry {
+                    kind: quorumscale_state::managed::Kind::Webhook,
+                    name: "chat".into(),
+                }),
                 ..AuditAuthor::Provider.into()
             },
             ..note.into()
