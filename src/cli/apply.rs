@@ -7,6 +7,7 @@ use super::client::Client;
 use super::context::Context;
 use super::error::Error;
 use super::output::Format;
+use super::table::sanitize;
 use clap::Args;
 use files::{Input, SecretOutput};
 use http::StatusCode;
@@ -33,7 +34,7 @@ pub(super) struct Apply {
     /// Tailnet file in YAML format
     #[arg(short, long, value_name = "string", required_unless_present = "export")]
     file: Option<PathBuf>,
-    /// Show the plan without applying it, and exit with status 2 if it has changes
+    /// Show the plan without applying it, and exit with status 2 if the tailnet differs from the file
     #[arg(long)]
     check: bool,
     /// Print the current state as a tailnet file, without secrets
@@ -52,9 +53,11 @@ pub(super) async fn run(context: &mut Context<'_>, args: Apply) -> Result<(), Er
     };
     let input = Input::read(&path)?;
     let plan = request_plan(&client, &input).await?;
-    plan.warnings.iter().for_each(|warning| context.warn(warning));
+    plan.warnings.iter().chain(&plan.skipped).for_each(|warning| context.warn(&sanitize(warning)));
     if plan.steps.is_empty() {
-        return context.show(format!("No changes. The tailnet matches {}.", path.display()), &show::summary(&plan));
+        let rest = if plan.skipped.is_empty() { "" } else { ", except for the skipped entries" };
+        context.show(format!("No changes. The tailnet matches {}{rest}.", path.display()), &show::summary(&plan))?;
+        return if args.check && !plan.skipped.is_empty() { Err(Error::Drift) } else { Ok(()) };
     }
     let text = show::plan(context, &plan).await;
     if args.check {

@@ -146,7 +146,12 @@ async fn invalid_file_changes_nothing_and_names_each_line() {
     }
     assert!(errors("users:\n  - name: alice\n    rol: admin\n").contains("tailnet.yaml:3: "));
     assert!(errors("users:\n  - name: alice\npolicy_file: missing\n").contains("tailnet.yaml:3: policy_file: "));
-    assert!(errors("# Nothing\n").contains("the file is empty"));
+    for nothing in ["# Nothing\n", "null\n", "--- # Nothing\n...\n"] {
+        assert!(errors(nothing).contains("the file is empty"), "{nothing}");
+    }
+    let shared = "oauth_clients:\n  - {name: a, scopes: [dns], secret_output_file: out}\n  \
+                  - {name: b, scopes: [dns], secret_output_file: ./out}\n";
+    assert!(errors(shared).contains("tailnet.yaml:3: secret_output_file: ./out is already used"));
     assert!(users(&cluster).is_empty());
     assert!(apply(&cluster, "\u{feff}users:\r\n  - name: alice\r\n").contains("Applied 1 change."));
 }
@@ -176,9 +181,54 @@ async fn secret_that_an_interrupted_run_lost_is_replaced() {
     let secret = || std::fs::read_to_string(cluster.dir().join("client-secret")).unwrap();
     apply(&cluster, text);
     let first = secret();
-    cluster.file("client-secret", "");
+    cluster.file("client-secret", "\n");
     assert!(apply(&cluster, text).contains("Replace OAuth client dns"));
     assert!(secret().starts_with("hskey-client-") && secret() != first);
     assert_eq!(cluster.json(1, &["oauth-clients", "list"]).as_array().unwrap().len(), 1);
     assert!(apply(&cluster, text).contains("No changes"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn revoked_credentials_are_not_created_again() {
+    let cluster = Cluster::start(1).await;
+    let file = everything(&cluster);
+    apply(&cluster, EVERYTHING);
+    cluster.cli(1, "apikeys expire --id 1 --force");
+    cluster.cli(1, "preauthkeys expire --id 1 --force");
+    cluster.cli(1, "webhooks delete -i 1 --force");
+    for group in ["oauth-clients", "federated-identities"] {
+        let list = cluster.json(1, &[group, "list"]);
+        cluster.ok(1, &[group, "delete", "--id", list[0]["id"].as_str().unwrap(), "--force"]);
+    }
+    assert!(apply(&cluster, EVERYTHING).contains("No changes"));
+    let (status, text) = check(&cluster, 1, &file);
+    assert!(status == Some(2) && text.matches("is skipped: it was revoked or deleted").count() == 5, "{text}");
+
+    // A removal by `apply` itself is not a revocation.
+    let renamed = EVERYTHING.replace("name: drift", "name: drift-2");
+    for text in [renamed.as_str(), EVERYTHING, renamed.as_str()] {
+        let output = apply(&cluster, text);
+        assert_eq!(output.contains("+ Create API key"), text == renamed, "{output}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn users_who_lost_access_stay_out() {
+    let cluster = Cluster::start(1).await;
+    let disabled = |value: bool| apply(&cluster, &format!("users: [{{name: alice, disabled: {value}}}]"));
+    disabled(true);
+    assert!(disabled(false).contains("disabled: true -> false"));
+    cluster.cli(1, "users disable --name alice --force");
+    assert!(disabled(false).contains("except for the skipped entries"));
+    cluster.cli(1, "users enable --name alice");
+    disabled(true);
+    cluster.cli(1, "users offboard alice --force");
+    assert!(disabled(false).contains("except for the skipped entries"));
+
+    cluster.cli(1, "users create bob");
+    cluster.cli(1, "users delete --name alice --force");
+    cluster.cli(1, "trash purge --all --force");
+    cluster.cli(1, "users delete --name bob --force");
+    apply(&cluster, "users: [{name: alice}, {name: bob}, {name: carol}]");
+    assert_eq!(users(&cluster), ["carol"]);
 }

@@ -35,8 +35,16 @@ impl Input {
         let mut input = Self { path: path.into(), document, files: BTreeMap::new(), outputs: BTreeSet::new() };
         let (mut references, mut errors) = (Vec::new(), Vec::new());
         find_references(&tree, &mut references);
+        // Inputs come first, so that the error for a file with two purposes is about the output.
+        references.sort_by_key(|(key, _)| *key == SECRET_OUTPUT);
+        let mut used = BTreeSet::new();
         for (key, name) in references {
-            if let Err(reason) = input.add(key, name) {
+            let is_used = !used.insert(identity(&input.resolve(name)));
+            let added = match is_used && key == SECRET_OUTPUT {
+                true => Err(format!("{name} is already used for something else: choose a different file")),
+                false => input.add(key, name),
+            };
+            if let Err(reason) = added {
                 let line = input.document.lines().position(|line| line.contains(key) && line.contains(name));
                 errors.push(input.locate(line.map_or(0, |index| index as u64 + 1), &format!("{key}: {reason}")));
             }
@@ -51,9 +59,11 @@ impl Input {
                 format!("{}. A relative path starts at the tailnet file", go_format::open_error(&path, &error))
             })?;
             self.files.insert(name.into(), text);
-        } else if !self.outputs.insert(name.into()) {
-            return Err(format!("{name} already receives another secret: choose a different file"));
-        } else if path.metadata().is_ok_and(|file| file.is_file() && file.len() == 0) {
+            return Ok(());
+        }
+        self.outputs.insert(name.into());
+        // "echo > FILE" and most editors leave a line break.
+        if path.is_file() && text_file::read(&path).is_ok_and(|text| text.trim().is_empty()) {
             self.files.insert(name.into(), String::new());
         }
         Ok(())
@@ -85,6 +95,15 @@ impl Input {
     }
 }
 
+/// Returns the same path for all spellings of a file, which need not exist yet.
+fn identity(path: &Path) -> PathBuf {
+    let in_directory = || {
+        let path = std::path::absolute(path).ok()?;
+        Some(path.parent()?.canonicalize().ok()?.join(path.file_name()?))
+    };
+    path.canonicalize().ok().or_else(in_directory).unwrap_or_else(|| path.into())
+}
+
 /// Collects the keys that name a file, with their values.
 fn find_references<'t>(tree: &'t Value, found: &mut Vec<(&'t str, &'t str)>) {
     tree.as_array().into_iter().flatten().for_each(|item| find_references(item, found));
@@ -101,7 +120,7 @@ impl SecretOutput {
     /// Checks that the file can be written without losing anything but an earlier secret. Returns its content.
     pub fn check(&self) -> Result<Option<String>, Error> {
         let content = match text_file::read(&self.0) {
-            Ok(text) if text.is_empty() || text.starts_with(GENERATED) => Some(text),
+            Ok(text) if text.trim().is_empty() || text.starts_with(GENERATED) => Some(text),
             Ok(_) => return Err(self.error("it has other content")),
             Err(error) if error.kind() == ErrorKind::NotFound => None,
             Err(error) => return Err(self.error(error)),

@@ -53,5 +53,5 @@ pub(super) fn summary(plan: &ApplyPlan) -> Value {
         .iter()
         .map(|it| json!({ "action": it.action, "subject": it.subject, "details": it.details }))
         .collect();
-    json!({ "changed": !changes.is_empty(), "changes": changes, "access": plan.access })
+    json!({ "changed": !changes.is_empty(), "changes": changes, "skipped": plan.skipped, "access": plan.access })
 }

@@ -3,15 +3,20 @@
 //! The command that creates a resource also marks it, so an interrupted run leaves nothing unmarked. The mark belongs to
 //! the resource's ID. It follows a rename and ends with the resource, so it never passes to a namesake, or to a resource
 //! that an admin restores from the trash.
+//!
+//! The file usually outlives a revocation, and a scheduled job can apply it at any time. If anything but `apply` ends a
+//! resource that gives access, its entry is therefore recorded as revoked.
 
 use crate::apply::Transaction;
 use crate::table::{
     ApiKeys, DnsRecords, FederatedIdentities, Managed, OauthClients, PreAuthKeys, Services, SettingsTable,
     StoredSettings, Table, Users, Webhooks,
 };
-use crate::{Conflict, DnsName, DnsRecord, Refused, State};
+use crate::trash::Deleted;
+use crate::{Conflict, DnsName, DnsRecord, Refused, State, Time};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
+use std::fmt::Display;
 
 /// A kind of resource that a tailnet file can declare.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, strum::Display, strum::EnumString)]
@@ -24,11 +29,13 @@ pub enum Kind {
     OauthClient,
     Service,
     Setting,
+    /// A user's being disabled, which `apply` may only undo if it was the cause.
+    Suspension,
     User,
     Webhook,
 }
 
-/// The entry of a tailnet file that a command creates.
+/// The entry of a tailnet file that a command creates or removes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Entry {
     pub kind: Kind,
@@ -45,6 +52,10 @@ impl Kind {
     fn key(self, id: &str) -> String {
         format!("{self}:{id}")
     }
+
+    fn revocation_key(self, name: &str) -> String {
+        format!("{self}!{name}")
+    }
 }
 
 /// Returns the ID of each resource that `apply` created, with the name of its entry.
@@ -52,6 +63,22 @@ pub fn all(state: &State, kind: Kind) -> Vec<(String, String)> {
     let prefix = kind.key("");
     let rows = state.tables.managed.iter();
     rows.filter_map(|(key, name)| Some((key.strip_prefix(prefix.as_str())?.to_owned(), String::clone(name)))).collect()
+}
+
+/// Returns true if `apply` created the resource with this ID.
+pub fn contains(state: &State, kind: Kind, id: &str) -> bool {
+    state.tables.managed.get(&kind.key(id)).is_some()
+}
+
+/// Returns true if something other than `apply` revoked or deleted the last resource of an entry.
+pub fn was_revoked(state: &State, kind: Kind, name: &str) -> bool {
+    state.tables.managed.get(&kind.revocation_key(name)).is_some()
+}
+
+/// Returns the names of the users in the trash. A file can list a user whom `apply` did not create.
+pub fn deleted_users(state: &State) -> BTreeSet<String> {
+    let users = state.tables.trash.iter().filter(|(_, item)| matches!(item.content, Deleted::User(_)));
+    users.map(|(_, item)| item.content.name().to_owned()).collect()
 }
 
 /// Returns the ID of a DNS record. It is relative to the base domain, because records move with that domain.
@@ -68,6 +95,10 @@ pub(crate) fn reconcile(txn: &mut Transaction) -> Result<(), Refused> {
     }
     follow_renamed_service(txn);
     follow::<Users>(txn, Kind::User, |id, _, _| Some(id.to_string()))?;
+    follow::<Users>(txn, Kind::Suspension, |id, user, _| user.suspended.then(|| id.to_string()))?;
+    if let Some(id) = txn.offboarded {
+        txn.delete::<Managed>(&Kind::Suspension.key(&id.to_string()));
+    }
     follow::<Services>(txn, Kind::Service, |name, _, _| Some(name.to_string()))?;
     follow::<DnsRecords>(txn, Kind::DnsRecord, |_, record, domain| Some(record_id(record, domain)))?;
     follow::<StoredSettings>(txn, Kind::Setting, |key, _, _| Some(key.clone()))?;
@@ -75,7 +106,31 @@ pub(crate) fn reconcile(txn: &mut Transaction) -> Result<(), Refused> {
     follow::<OauthClients>(txn, Kind::OauthClient, |id, _, _| Some(id.clone()))?;
     follow::<FederatedIdentities>(txn, Kind::FederatedIdentity, |id, _, _| Some(id.clone()))?;
     follow::<PreAuthKeys>(txn, Kind::AuthKey, |id, key, _| key.revoked.is_none().then(|| id.to_string()))?;
-    follow::<ApiKeys>(txn, Kind::ApiKey, |id, _, _| Some(id.to_string()))
+    follow::<ApiKeys>(txn, Kind::ApiKey, |id, _, _| Some(id.to_string()))?;
+    follow_expiration::<PreAuthKeys>(txn, Kind::AuthKey, |key| key.expiration);
+    follow_expiration::<ApiKeys>(txn, Kind::ApiKey, |key| key.expiration);
+    Ok(())
+}
+
+/// Records the keys that a command has expired early. They keep their marks, so that `apply` can remove them.
+fn follow_expiration<T: Table>(txn: &mut Transaction, kind: Kind, expiration: fn(&T::Record) -> Option<Time>)
+where
+    T::Key: Display,
+{
+    for key in txn.written_keys::<T>().collect::<Vec<_>>() {
+        let Some(before) = txn.record_before::<T>(&key) else { continue };
+        let after = T::get(&txn.tables, &key).and_then(|record| expiration(record));
+        if after != expiration(&before) && after.is_some_and(|end| end <= txn.now()) {
+            record_revocation(txn, kind, &key.to_string());
+        }
+    }
+}
+
+fn record_revocation(txn: &mut Transaction, kind: Kind, id: &str) {
+    let key = txn.tables.managed.get(&kind.key(id)).map(|name| kind.revocation_key(name));
+    if let Some(key) = key.filter(|_| kind.is_named_by_entry() || kind == Kind::User) {
+        txn.put::<Managed>(key, String::new());
+    }
 }
 
 /// Returns the ID of a row, given the base domain, or `None` if the row only remains of a deleted resource.
@@ -91,10 +146,14 @@ fn follow<T: Table>(txn: &mut Transaction, kind: Kind, identify: Identify<T>) ->
         keys.iter().filter_map(|key| identify(key, &*txn.record_before::<T>(key)?, &old_domain)).collect();
     let after: BTreeSet<_> =
         keys.iter().filter_map(|key| identify(key, T::get(&txn.tables, key)?, txn.base_domain())).collect();
+    let entry = txn.caller.entry.clone().filter(|entry| entry.kind == kind);
     for id in before.difference(&after) {
+        if entry.is_none() {
+            record_revocation(txn, kind, id);
+        }
         txn.delete::<Managed>(&kind.key(id));
     }
-    let Some(Entry { name, .. }) = txn.caller.entry.clone().filter(|entry| entry.kind == kind) else { return Ok(()) };
+    let Some(Entry { name, .. }) = entry else { return Ok(()) };
     for id in after.difference(&before) {
         // A change can store further settings, which the file doesn't have.
         if kind == Kind::Setting && name.split(',').all(|key| key != id) {
@@ -104,6 +163,7 @@ fn follow<T: Table>(txn: &mut Transaction, kind: Kind, identify: Identify<T>) ->
         if kind.is_named_by_entry() && all(txn, kind).iter().any(|(_, other)| *other == name) {
             return Err(Conflict::Changed(format!("the {kind} {name:?}")).into());
         }
+        txn.delete::<Managed>(&kind.revocation_key(&name));
         txn.put::<Managed>(kind.key(id), if kind == Kind::Setting { id.clone() } else { name.clone() });
     }
     Ok(())

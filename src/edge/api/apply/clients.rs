@@ -19,9 +19,16 @@ pub(super) const PERMANENT: &str = "It stops working at once, and the trash does
 
 pub(super) fn plan(planner: &mut Planner<'_>, document: &Document) {
     let (clients, identities) = (&document.oauth_clients, &document.federated_identities);
-    planner.labeled((Kind::OauthClient, "OAuth client"), clients, |it| (&it.name, it.id.as_ref()), client, remove);
+    planner.labeled(
+        (Kind::OauthClient, "OAuth client"),
+        clients,
+        |it| (&it.name, it.id.as_ref()),
+        |_| false,
+        client,
+        remove,
+    );
     let kind = (Kind::FederatedIdentity, "federated identity");
-    planner.labeled(kind, identities, |it| (&it.name, it.id.as_ref()), identity, remove);
+    planner.labeled(kind, identities, |it| (&it.name, it.id.as_ref()), |_| false, identity, remove);
 }
 
 fn describe(old: Option<&OauthSettings>, new: &OauthSettings) -> Vec<String> {
@@ -50,8 +57,8 @@ fn change(planner: &Planner<'_>, id: &str, body: Value) -> ApplyRequest {
     request.if_revision(planner.revision(Resource::Client(id.into())))
 }
 
-fn deletion(planner: &Planner<'_>, id: &str) -> ApplyRequest {
-    let request = ApplyRequest::to(V2::deleteKey.at([&CURRENT_TAILNET, &id]));
+fn deletion(planner: &Planner<'_>, kind: Kind, id: &str) -> ApplyRequest {
+    let request = ApplyRequest::to(V2::deleteKey.at([&CURRENT_TAILNET, &id])).removing(kind);
     request.if_revision(planner.revision(Resource::Client(id.into())))
 }
 
@@ -72,8 +79,9 @@ fn client(planner: &mut Planner<'_>, entry: &document::OauthClient, id: Option<&
             planner.check_replaceable(Kind::OauthClient, &client.id, "a new secret requires a new client")?;
             details.push("gets a new ID and secret, because its secret_output_file is empty".into());
             let new = creation(Kind::OauthClient, name, body).saving_secret(output);
-            let step = ApplyStep::new(ApplyAction::Replace, subject, details, vec![deletion(planner, &client.id), new]);
-            step.affecting(format!("oauth-client:{}", client.id))
+            let requests = vec![deletion(planner, Kind::OauthClient, &client.id), new];
+            ApplyStep::new(ApplyAction::Replace, subject, details, requests)
+                .affecting(format!("oauth-client:{}", client.id))
         }
         Some(_) if details.is_empty() => return Ok(()),
         Some(client) => ApplyStep::new(ApplyAction::Update, subject, details, vec![change(planner, &client.id, body)]),
@@ -124,7 +132,7 @@ fn remove(planner: &mut Planner<'_>, id: &str, subject: String) -> Checked {
         Some(_) => (ManageOauthClients, Kind::OauthClient),
         None => (ManageFederation, Kind::FederatedIdentity),
     };
-    let step = ApplyStep::new(ApplyAction::Remove, subject, vec![PERMANENT.into()], vec![deletion(planner, id)]);
+    let step = ApplyStep::new(ApplyAction::Remove, subject, vec![PERMANENT.into()], vec![deletion(planner, kind, id)]);
     planner.add(&[permission], step.affecting(format!("{kind}:{id}")));
     Ok(())
 }

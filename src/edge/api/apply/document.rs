@@ -174,8 +174,9 @@ pub(super) struct ApiKey {
 
 impl Document {
     pub fn parse(text: &str) -> Result<Self, ApplyProblem> {
-        // A failed script leaves an empty file, which must not remove everything.
-        if text.lines().map(str::trim).all(|line| line.is_empty() || line.starts_with('#') || line == "---") {
+        // A failed script leaves an empty file, or "null" in the case of yq and jq, which must not remove everything.
+        let is_filler = |word: &str| ["---", "...", "~", "null", "Null", "NULL"].contains(&word);
+        if text.lines().all(|line| line.split('#').next().unwrap_or_default().split_whitespace().all(is_filler)) {
             let message = "the file is empty: to remove everything that \"apply\" has created, write {}".into();
             return Err(ApplyProblem { line: 1, message });
         }

@@ -18,8 +18,10 @@ use serde_saphyr::Spanned;
 use std::collections::BTreeSet;
 
 pub(super) fn plan(planner: &mut Planner<'_>, document: &Document) {
-    planner.labeled((Kind::AuthKey, "auth key"), &document.auth_keys, |it| (&it.name, None), auth_key, remove_auth_key);
-    planner.labeled((Kind::ApiKey, "API key"), &document.api_keys, |it| (&it.name, None), api_key, remove_api_key);
+    let (kind, entries) = ((Kind::AuthKey, "auth key"), &document.auth_keys);
+    planner.labeled(kind, entries, |it| (&it.name, None), |it| it.secret_file.is_some(), auth_key, remove_auth_key);
+    let (kind, entries) = ((Kind::ApiKey, "API key"), &document.api_keys);
+    planner.labeled(kind, entries, |it| (&it.name, None), |it| it.secret_file.is_some(), api_key, remove_api_key);
 }
 
 /// A key's entry, and the key that an earlier run created for it.
@@ -97,11 +99,8 @@ impl Draft<'_> {
         }
         let is_active = self.existing.is_some_and(|end| end.is_none_or(|end| now < end));
         if !is_active || self.existing_prefix != Some(key.prefix.as_str()) {
-            // Not an error, because a revocation must not block the rest of the file.
-            planner.plan.warnings.push(format!(
-                "{subject} is skipped: the key in {path} has expired, was revoked or was added in another way. Write \
-                 a new key to the file"
-            ));
+            let reason = "has expired, was revoked or was added in another way";
+            planner.skip(subject, format!("the key in {path} {reason}. Write a new key to the file"));
         } else if !self.details.is_empty() {
             return Err(format!("a key cannot be changed: write a new key to {path} to replace it").into());
         }
@@ -151,7 +150,7 @@ fn auth_key(planner: &mut Planner<'_>, entry: &document::AuthKey, id: Option<&st
     };
     if let Some(mut step) = draft.step(planner, format!("auth key {name}"))? {
         if let Some(key) = existing {
-            step.requests.insert(0, ApplyRequest::to(V2::deleteKey.at([&CURRENT_TAILNET, &key.id])));
+            step.requests.insert(0, auth_key_deletion(&key.id.to_string()));
         }
         planner.add(&[ManageAuthKeys], step);
     }
@@ -167,8 +166,12 @@ fn find_user(view: &View, name: &str, current: Option<&Owner>) -> Checked<UserId
     Ok(user.ok_or_else(|| format!("no local user is named {name:?}: add them to users, or use an email address"))?.id)
 }
 
+fn auth_key_deletion(id: &str) -> ApplyRequest {
+    ApplyRequest::to(V2::deleteKey.at([&CURRENT_TAILNET, &id])).removing(Kind::AuthKey)
+}
+
 fn remove_auth_key(planner: &mut Planner<'_>, id: &str, subject: String) -> Checked {
-    let request = ApplyRequest::to(V2::deleteKey.at([&CURRENT_TAILNET, &id]));
+    let request = auth_key_deletion(id);
     planner.add(&[ManageAuthKeys], ApplyStep::new(ApplyAction::Remove, subject, vec![PERMANENT.into()], vec![request]));
     Ok(())
 }
@@ -210,7 +213,7 @@ fn api_key_deletion(planner: &Planner<'_>, key: &ApiKey) -> Checked<ApplyRequest
     if matches!(planner.principal.caller().credential, Some(Credential::ApiKey(id, _)) if id == key.id) {
         return Err("this command is using the key: use another one, or the admin socket".into());
     }
-    Ok(ApplyRequest::to(V1::deleteApiKey.at([&key.prefix])))
+    Ok(ApplyRequest::to(V1::deleteApiKey.at([&key.prefix])).removing(Kind::ApiKey))
 }
 
 fn remove_api_key(planner: &mut Planner<'_>, id: &str, subject: String) -> Checked {

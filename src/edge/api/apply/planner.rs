@@ -74,6 +74,12 @@ impl Planner<'_> {
         }
     }
 
+    /// Leaves out a change that would undo a revocation. This is not an error, because a revocation must not block the
+    /// rest of the file.
+    pub fn skip(&mut self, subject: &str, reason: impl Display) {
+        self.plan.skipped.push(format!("{subject} is skipped: {reason}"));
+    }
+
     /// Adds a step. It is shown to a caller who lacks a permission too, so that an auditor can check for drift.
     pub fn add(&mut self, permissions: &[Permission], step: ApplyStep) {
         let missing = permissions.iter().find_map(|permission| self.principal.require(&[*permission]).err());
@@ -120,11 +126,13 @@ impl Planner<'_> {
 
     /// Plans a section whose resources have no name of their own. `label` returns an entry's name and ID. `converge`
     /// gets the ID of the entry's resource, if there is one, and `remove` the ID and name of one that has left the file.
+    /// A revoked entry is skipped, unless it `supplies_secret`: the state refuses the old secret, and a new one is deliberate.
     pub fn labeled<T>(
         &mut self,
         (kind, noun): (Kind, &str),
         entries: &[Spanned<T>],
         label: fn(&T) -> (&String, Option<&String>),
+        supplies_secret: fn(&T) -> bool,
         converge: fn(&mut Self, &T, Option<&str>) -> Checked,
         remove: fn(&mut Self, &str, String) -> Checked,
     ) {
@@ -142,13 +150,24 @@ impl Planner<'_> {
         }
         let (mut names, mut ids) = (BTreeSet::new(), BTreeSet::new());
         for entry in entries {
-            let (name, id) = (label(&entry.value).0, id_of(&entry.value));
-            self.entry(line(entry), &format!("{noun} {name}"), |planner| {
+            let ((name, given_id), id) = (label(&entry.value), id_of(&entry.value));
+            let subject = format!("{noun} {name}");
+            self.entry(line(entry), &subject, |planner| {
                 if !(1..=MAX_NAME).contains(&name.len()) {
                     return Err(format!("the name must have 1 to {MAX_NAME} bytes").into());
                 }
                 if !names.insert(name) || id.clone().is_some_and(|id| !ids.insert(id)) {
                     return Err(DUPLICATE.into());
+                }
+                if given_id.is_none()
+                    && !supplies_secret(&entry.value)
+                    && managed::was_revoked(planner.current, kind, name)
+                {
+                    planner.skip(
+                        &subject,
+                        "it was revoked or deleted. Remove the entry, or rename it to create a new one",
+                    );
+                    return Ok(());
                 }
                 converge(planner, &entry.value, id.as_deref())
             });
@@ -157,7 +176,7 @@ impl Planner<'_> {
 
     /// Fails unless `apply` created the resource, because replacing it removes it.
     pub fn check_replaceable(&self, kind: Kind, id: &str, reason: &str) -> Checked {
-        if managed::all(self.current, kind).iter().any(|(owned, _)| owned == id) {
+        if managed::contains(self.current, kind, id) {
             return Ok(());
         }
         Err(format!("{reason}, and \"apply\" did not create this one: remove \"id\" to create a new one").into())

@@ -48,7 +48,8 @@ fn change(planner: &mut Planner<'_>, text: String, budget: &Budget) -> Checked {
     planner.plan.warnings.extend(warnings.iter().map(|warning| format!("policy: {warning}")));
     let found = comparison::compare_within(&active, &text, &planner.state, &requestable, budget)?;
     planner.plan.access = Some(render_comparison(found, Vec::new()));
-    let details = unified_diff([&active, &text], ["active", "file"]).lines().map(str::to_owned).collect();
+    let [old, new] = [active.replace("\r\n", "\n"), text.replace("\r\n", "\n")];
+    let details = unified_diff([&old, &new], ["active", "file"]).lines().map(str::to_owned).collect();
     let request = ApplyRequest::to(V1::setPolicy).with(json!({ "policy": text }));
     let request = request.if_revision(planner.revision(Resource::Policy));
     planner.rehearse(Command::PutPolicy { text, author: String::new(), expected_version: None, restores: None })?;

@@ -22,6 +22,8 @@ pub struct ApplyPlan {
     pub steps: Vec<ApplyStep>,
     /// The access that is gained and lost, if the policy changes.
     pub access: Option<PolicyComparison>,
+    /// The entries that are not applied, because that would undo a revocation. The tailnet does not match them.
+    pub skipped: Vec<String>,
     pub warnings: Vec<String>,
 }
 
@@ -103,6 +105,11 @@ impl ApplyRequest {
 
     pub(super) fn for_entry(self, kind: Kind, name: &str) -> Self {
         Self { entry: Some(crate::rest::entry::encode(&Entry { kind, name: name.into() })), ..self }
+    }
+
+    /// Distinguishes a removal by `apply` from a revocation, after which the entry would be skipped.
+    pub(super) fn removing(self, kind: Kind) -> Self {
+        self.for_entry(kind, "")
     }
 
     pub(super) fn saving_secret(self, file: Option<&String>) -> Self {

@@ -34,7 +34,7 @@ pub(super) fn plan(planner: &mut Planner<'_>, entries: &[Spanned<document::User>
     // New admins come first, so that another one can lose the role.
     let mut entries: Vec<_> = entries.iter().collect();
     entries.sort_by_key(|entry| entry.value.role != Some(Role::Admin) || entry.value.disabled == Some(true));
-    let mut names = BTreeSet::new();
+    let (mut names, deleted) = (BTreeSet::new(), managed::deleted_users(view));
     for spanned in entries {
         let entry = &spanned.value;
         let renamed = renamed.get(&entry.name).copied();
@@ -46,6 +46,14 @@ pub(super) fn plan(planner: &mut Planner<'_>, entries: &[Spanned<document::User>
                 return Err(DUPLICATE.into());
             }
             match (view.user_by_name(&entry.name), renamed) {
+                (None, None)
+                    if deleted.contains(&entry.name) || managed::was_revoked(view, Kind::User, &entry.name) =>
+                {
+                    let remedy =
+                        "Remove the entry, or run \"quorumscale trash restore\" or \"quorumscale users create\"";
+                    planner.skip(&format!("user {}", entry.name), format!("they were deleted. {remedy}"));
+                    Ok(())
+                }
                 (None, None) => create(planner, entry),
                 (Some(holder), Some(renamed)) => Err(format!(
                     "this entry's user {} is now named {:?}, and user {} has the name: list both under their \
@@ -134,7 +142,13 @@ fn change_access(
 ) -> Checked {
     let (id, is_local) = (user.id, user.provider_id.is_empty());
     let role = entry.role.unwrap_or(if is_local { Role::Member } else { user.access.role });
-    let disabled = entry.disabled.unwrap_or(user.suspended);
+    let mut disabled = entry.disabled.unwrap_or(user.suspended);
+    let may_enable = !user.access.disabled && managed::contains(planner.current, Kind::Suspension, &id.to_string());
+    if user.suspended && !disabled && !may_enable {
+        let remedy = format!("Set \"disabled: true\", or run \"quorumscale users enable --identifier {id}\"");
+        planner.skip(&format!("enabling user {}", entry.name), format!("they were disabled in another way. {remedy}"));
+        disabled = true;
+    }
     if role < user.access.role || disabled && !user.suspended {
         check_not_caller(planner, id)?;
     }
@@ -151,7 +165,7 @@ fn change_access(
     if disabled != user.suspended {
         details.push(format!("disabled: {} -> {disabled}", user.suspended));
         let route = if disabled { V1::disableUser } else { V1::enableUser };
-        let request = ApplyRequest::to(route.at([&id])).with(json!({}));
+        let request = ApplyRequest::to(route.at([&id])).with(json!({})).for_entry(Kind::Suspension, &entry.name);
         requests.push(request.if_revision(planner.revision(Resource::User(id))));
         planner.rehearse(Command::SetUserDisabled { user: id, disabled })?;
     }
@@ -190,7 +204,8 @@ pub(super) fn remove(planner: &mut Planner<'_>, ids: &[UserId], auth_keys: &[Spa
                 )
                 .into());
             }
-            let request = ApplyRequest::to(V1::deleteUser.at([&id])).if_revision(planner.revision(Resource::User(id)));
+            let request = ApplyRequest::to(V1::deleteUser.at([&id])).removing(Kind::User);
+            let request = request.if_revision(planner.revision(Resource::User(id)));
             planner.rehearse(Command::DeleteUser { id })?;
             let step = ApplyStep::new(ApplyAction::Remove, subject.as_str(), Vec::new(), vec![request]);
             planner.add(&[ManageUsers], step.affecting(format!("user:{id}")));

@@ -19,7 +19,7 @@ use std::sync::Arc;
 
 pub(super) fn plan(planner: &mut Planner<'_>, entries: &[Spanned<document::Webhook>]) {
     let first = planner.plan.steps.len();
-    planner.labeled((Kind::Webhook, "webhook"), entries, |it| (&it.name, it.id.as_ref()), converge, remove);
+    planner.labeled((Kind::Webhook, "webhook"), entries, |it| (&it.name, it.id.as_ref()), |_| false, converge, remove);
     let count = |action| planner.plan.steps[first..].iter().filter(|step| step.action == action).count();
     let (created, removed) = (count(ApplyAction::Create), count(ApplyAction::Remove));
     if created > removed && planner.current.webhooks().count() + created - removed > MAX_WEBHOOKS {
@@ -107,7 +107,9 @@ fn update(
 }
 
 fn deletion(planner: &Planner<'_>, id: u64) -> ApplyRequest {
-    ApplyRequest::to(V2::deleteWebhook.at([&id])).if_revision(planner.revision(Resource::Webhook(id)))
+    ApplyRequest::to(V2::deleteWebhook.at([&id]))
+        .removing(Kind::Webhook)
+        .if_revision(planner.revision(Resource::Webhook(id)))
 }
 
 fn remove(planner: &mut Planner<'_>, id: &str, subject: String) -> Checked {
