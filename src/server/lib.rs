@@ -306,7 +306,7 @@ async fn serve(mut config: Config, attempt: &mut Option<Attempt>) -> Result<(), 
     let hubs = sites.hubs();
     if let Some(time_limit) = handover {
         tracing::info!("handing clients over to the other replicas, which can take up to {time_limit:.0?}");
-        quorumscale_netmap::hand_over(&hubs, time_limit).await;
+        turns.hand_over(time_limit, |time_limit| quorumscale_netmap::hand_over(&hubs, time_limit)).await;
     }
     let drain_time = drain_time(&hubs).min(DRAIN);
     futures::future::join_all(hubs.iter().map(|hub| hub.drain(drain_time))).await;

@@ -12,12 +12,15 @@ use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
+use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout};
 
 /// The longest wait for a turn. It counts toward the time for handing over clients, so the stop timeouts cover it.
 const TIME_LIMIT: Duration = Duration::from_secs(100);
 /// How long to wait for a replica that doesn't respond, if the signal may also mean that the whole cluster is stopping.
 const SHORT_ABSENCE: Duration = Duration::from_secs(10);
+/// The time left for handing over clients once another replica wants to stop. Two such turns fit into [`TIME_LIMIT`].
+const SHARED_HANDOVER: Duration = Duration::from_secs(30);
 /// The pause between attempts in milliseconds. It is random, so that two claims don't keep colliding.
 const PAUSE: std::ops::Range<u64> = 100..500;
 /// After this many attempts without a response from a majority, no quorum is left to protect. A busy replica can miss one.
@@ -35,6 +38,7 @@ impl Call for IsStopping {
 pub struct Turns {
     cluster: Cluster,
     has_claim: Arc<AtomicBool>,
+    asked: Arc<Notify>,
 }
 
 /// Returns how long a stop on SIGTERM waits for a replica that doesn't respond. The packaged service receives that
@@ -45,10 +49,13 @@ pub fn max_absence() -> Duration {
 
 impl Turns {
     pub fn new(cluster: &Cluster) -> Self {
-        let has_claim = Arc::new(AtomicBool::new(false));
-        let shared = has_claim.clone();
-        cluster.serve_call(move |IsStopping {}| Some(shared.load(Ordering::SeqCst)));
-        Self { cluster: cluster.clone(), has_claim }
+        let turns = Self { cluster: cluster.clone(), has_claim: Arc::default(), asked: Arc::default() };
+        let (has_claim, asked) = (turns.has_claim.clone(), turns.asked.clone());
+        cluster.serve_call(move |IsStopping {}| {
+            asked.notify_waiters();
+            Some(has_claim.load(Ordering::SeqCst))
+        });
+        turns
     }
 
     /// Makes the other replicas wait for this one, which stops whether or not it is its turn.
@@ -63,6 +70,17 @@ impl Turns {
             tracing::warn!("too few replicas became healthy in time, so the cluster loses its quorum until one starts");
         }
         has_turn
+    }
+
+    /// Runs a handover, and starts it again with a shorter limit if another replica wants to stop. That replica would
+    /// otherwise give up waiting before this one is back.
+    pub async fn hand_over<F: Future<Output = ()>>(&self, time_limit: Duration, hand_over: impl Fn(Duration) -> F) {
+        let started_at = Instant::now();
+        tokio::select! {
+            () = hand_over(time_limit) => return,
+            () = self.asked.notified() => {}
+        }
+        hand_over(time_limit.saturating_sub(started_at.elapsed()).min(SHARED_HANDOVER)).await;
     }
 
     async fn keep_trying(&self, max_absence: Duration) -> bool {
@@ -155,6 +173,24 @@ mod tests {
 
         replicas.stop(2).await;
         assert!(turns[0].wait(TIMEOUT).await, "the last replica has no quorum to protect");
+        replicas.stop_all().await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn handover_speeds_up_for_a_waiting_replica() {
+        let (replicas, turns) = three().await;
+        turns[0].claim();
+        let handover = turns[0].hand_over(TIME_LIMIT, |time_limit| async move {
+            if time_limit > SHARED_HANDOVER {
+                std::future::pending::<()>().await;
+            }
+        });
+        let mut handover = Box::pin(handover);
+        assert!(timeout(Duration::from_millis(200), &mut handover).await.is_err(), "no replica is waiting yet");
+        tokio::select! {
+            () = handover => {}
+            _ = turns[1].wait(TIMEOUT) => panic!("the second replica stopped waiting during the handover"),
+        }
         replicas.stop_all().await;
     }
 
