@@ -146,8 +146,11 @@ impl SecretOutput {
         write().map_err(|error| self.error(error))
     }
 
-    /// Puts back the result of [`Self::check`].
+    /// Puts back the result of [`Self::check`], unless a concurrent run has saved its secret since.
     pub fn restore(&self, content: Option<String>) -> Result<(), Error> {
+        if self.0.metadata().is_ok_and(|file| file.len() > 0) {
+            return Ok(());
+        }
         match content {
             Some(text) => self.write(&text),
             None => std::fs::remove_file(&self.0).map_err(|error| self.error(error)),
@@ -159,5 +162,23 @@ impl SecretOutput {
             "cannot save a secret to {}: {reason}. Choose another {SECRET_OUTPUT}",
             self.0.display()
         ))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn refused_run_keeps_the_secret_of_a_concurrent_one() {
+        let dir = tempfile::tempdir().unwrap();
+        let output = SecretOutput(dir.path().join("secret"));
+        output.write("").unwrap();
+        output.restore(None).unwrap();
+        assert_eq!(output.check().unwrap(), None);
+
+        output.write("hskey-client-other\n").unwrap();
+        output.restore(None).unwrap();
+        assert_eq!(output.check().unwrap().as_deref(), Some("hskey-client-other\n"));
     }
 }
