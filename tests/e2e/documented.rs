@@ -117,7 +117,6 @@ async fn running() {
     let cluster =
         Cluster::start_with(3, Settings { distance: Some(Distance::millis(40)), ..Settings::default() }).await;
     let mut page = Page::open("docs/guides/running.md").with(&cluster);
-    page.fill("DIRECTORY", "manual");
     page.run_until("quorumscale configtest").await;
     page.fill("/etc/quorumscale", ".");
     page.fill("/var/lib/quorumscale", "data");
@@ -598,6 +597,7 @@ async fn pages_without_manual_steps() {
         "docs/contributing/benchmarks.md",
         "docs/contributing/testing.md",
         "docs/concepts/reliability.md",
+        "docs/reference/files.md",
         "docs/reference/limits.md",
         "docs/reference/configuration.md",
     ];
