@@ -43,10 +43,13 @@ have() { command -v "$1" >/dev/null 2>&1; }
 is_isolated() { [ "${ISOLATED_NAMESPACE:-}" = "$(readlink /proc/self/ns/net)" ]; }
 
 # wait_until DESCRIPTION COMMAND...: retries a command, with a 30-second timeout.
-wait_until() {
-  local deadline=$((SECONDS + 30))
-  until "${@:2}" >/dev/null 2>&1; do
-    [ "$SECONDS" -lt "$deadline" ] || die "timed out waiting for $1"
+wait_until() { wait_up_to 30 "$@"; }
+
+# wait_up_to SECONDS DESCRIPTION COMMAND...
+wait_up_to() {
+  local deadline=$((SECONDS + $1))
+  until "${@:3}" >/dev/null 2>&1; do
+    [ "$SECONDS" -lt "$deadline" ] || die "timed out waiting for $2"
     sleep 0.2
   done
 }

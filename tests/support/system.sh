@@ -38,9 +38,11 @@ mirror() {
   apt-get indextargets --format '$(REPO_URI)' 'Created-By: Packages' "Codename: $1" | head -n 1
 }
 
+# make_system [ARCHIVE]: creates the chroot from an archive, by default the minimal system.
+# shellcheck disable=SC2120 # the argument is optional
 make_system() {
   local base
-  base=$(base_system)
+  base=${1:-$(base_system)}
   mkdir -p "$system"
   tar -C "$system" -xf "$base"
   mount -t proc proc "$system/proc"
