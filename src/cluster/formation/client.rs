@@ -88,8 +88,19 @@ impl Client {
     }
 
     pub async fn describe(&self, address: &str) -> Result<wire::Pod, CallError> {
-        let request =
-            |mut client: PodsClient<Channel>| async move { client.describe(wire::DescribePodRequest {}).await };
+        self.describe_with(address, wire::DescribePodRequest::default()).await
+    }
+
+    /// Informs the server at `address` that there is a member at `own`, which may be missing from its list.
+    pub async fn introduce(&self, address: &str, own: &str) -> Result<(), CallError> {
+        self.describe_with(address, wire::DescribePodRequest { member_address: own.to_owned() }).await.map(drop)
+    }
+
+    async fn describe_with(&self, address: &str, message: wire::DescribePodRequest) -> Result<wire::Pod, CallError> {
+        let request = move |mut client: PodsClient<Channel>| {
+            let message = message.clone();
+            async move { client.describe(message).await }
+        };
         self.call(address, CALL_TIMEOUT, request).await
     }
 

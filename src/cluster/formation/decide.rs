@@ -27,6 +27,8 @@ pub enum Obstacle {
     TooLate,
     #[error("all servers are empty, and {0} is about to create the cluster")]
     NotFirstServer(String),
+    #[error("all servers are empty, and this one is about to create the cluster, unless a server with data calls it")]
+    Listening,
     #[error("all servers are empty, and only those in cluster.servers can create a cluster, which excludes {0}")]
     NotListed(String),
     #[error(

@@ -211,9 +211,9 @@ impl Joiner<'_> {
 
     async fn poll(&self, waiting: &watch::Sender<Option<String>>) -> Option<Identity> {
         let name = self.roster.pods().map_or("this server".into(), |(set, _)| format!("pod {}", set.ordinal));
-        let mut pause = Pause::new(waiting);
+        let (mut pause, mut all_empty_since) = (Pause::new(waiting), None);
         while !has_data(&self.options.data_dir) {
-            let obstacle = match self.try_join().await {
+            let obstacle = match self.try_join(&mut all_empty_since).await {
                 Ok(identity) => return Some(identity),
                 Err(obstacle) => obstacle,
             };
@@ -225,11 +225,17 @@ impl Joiner<'_> {
         None
     }
 
-    async fn try_join(&self) -> Result<Identity, Obstacle> {
+    async fn try_join(&self, all_empty_since: &mut Option<Instant>) -> Result<Identity, Obstacle> {
+        let (surveyed_at, since) = (Instant::now(), all_empty_since.take());
         let survey = self.survey().await;
         match next_step(&survey, self.roster.check_founder(&survey)) {
             Step::Wait(obstacle) => Err(obstacle),
             Step::Bootstrap => {
+                // Members that are missing from the list get the time to introduce themselves.
+                let since = *all_empty_since.insert(since.unwrap_or_else(Instant::now));
+                if surveyed_at.saturating_duration_since(since) < 2 * self.roster.introduction_interval() {
+                    return Err(Obstacle::Listening);
+                }
                 tracing::info!("all {} servers are empty: creating a new cluster", survey.responses.len());
                 let id = ReplicaId::next_of_pod(0, None);
                 Ok(Identity { id, initial_state: InitialState::New, secret: SecretSlot::Current })

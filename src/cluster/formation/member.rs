@@ -14,6 +14,7 @@ use crate::replica::Replica;
 use crate::status::notes::Notes;
 use crate::write::Writer;
 use crate::{Concern, StartError, Unavailable, WriteContext, WriteError, wire};
+use futures::future::join_all;
 use quorumscale_state::restoration::{self, CopyStatus};
 use quorumscale_state::{Command, Origin, ReplicaId, generation};
 use quorumscale_util::boxed;
@@ -24,8 +25,9 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
-/// How often a DNS name in `cluster.servers` is resolved.
-const LOOKUP_INTERVAL: Duration = Duration::from_secs(30);
+/// How long a follower relies on a silent leader to call empty servers. It must call them itself before they create a
+/// cluster.
+const LEADER_SILENCE: Duration = Duration::from_millis(1500);
 /// How long a new replica waits for its first leader before the server starts over.
 const ADD_TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -184,12 +186,44 @@ impl Member {
     }
 
     async fn follow_servers(&self) {
+        let interval = self.roster.introduction_interval();
+        self.resolve().await;
         loop {
-            if let Err(error) = self.roster.resolve().await {
-                tracing::debug!("{error}");
+            // A follower leaves this to its leader. The loss of the quorum would be noticed too late.
+            if self.node.is_leader() || self.quorum.silence() > LEADER_SILENCE {
+                self.resolve().await;
+                // A silent server must not delay the next round.
+                let introductions = tokio::time::timeout(interval, self.introduce());
+                let _ = tokio::join!(introductions, self.node.metronome().tick(interval));
+            } else {
+                self.node.metronome().tick(interval).await;
             }
-            self.node.metronome().tick(LOOKUP_INTERVAL).await;
         }
+    }
+
+    async fn resolve(&self) {
+        if let Err(error) = self.roster.resolve().await {
+            tracing::debug!("{error}");
+        }
+    }
+
+    /// Calls the listed servers that may be empty. Their list may lack this replica, so they could otherwise create a
+    /// second cluster. A copy that is only a rehearsal must not attract them.
+    async fn introduce(&self) {
+        let own = self.describe();
+        if own.unconfirmed || self.quorum.is_removed() {
+            return;
+        }
+        let absent: Vec<&String> = {
+            let metrics = self.node.metrics();
+            let is_alive = |address: &str| own.member_at(address).is_some_and(|id| self.node.is_alive(&metrics, id));
+            own.listed.iter().filter(|address| !is_alive(address.as_str())).collect()
+        };
+        let mut calls = Vec::new();
+        for address in absent {
+            calls.push(self.client.introduce(address, &own.address));
+        }
+        join_all(calls).await;
     }
 
     /// Requests a restart when this process cannot continue as a member.

@@ -18,6 +18,7 @@
 //!    succeeds, and the empty servers wait for an administrator.
 //! 3. **No empty cluster replaces one that has data.** Only the first server of the roster creates a cluster, and only
 //!    if every other one responds that it is empty and has the same roster. A server that doesn't respond may have data.
+//!    Members may be missing from the roster, so they call the listed servers, and the first one waits for such a call.
 //!    If all are empty, a first start looks like a total loss. Servers with signs of an earlier cluster, and pods after
 //!    their deadline, therefore wait for [`allow_bootstrap`].
 //! 4. **A restart removes no member.** The leader removes a member only if another server has claimed its place, or if
@@ -31,8 +32,8 @@
 //! # Operation
 //!
 //! The first three servers start as replicas 1, 2 and 3. Each time a server joins with an empty disk, its ID increases
-//! by 10, so replica 3 becomes 13 and then 23. The last digit, minus one, is the *ordinal*. If you set
-//! `cluster.preferred_leader`, update it after that server has rejoined.
+//! by 10, so replica 3 becomes 13 and then 23. The last digit, minus one, is the *ordinal*.
+//! `cluster.preferred_leader` follows a replica's successors.
 //!
 //! A pod's ordinal is that in its name. It keeps its name, its peer address and its relay region.
 //!

@@ -3,14 +3,23 @@
 use super::addresses::{self, AddressError};
 use super::client::{CallError, Client};
 use super::decide::{self, Obstacle};
-use super::size::{Size, SizeError};
+use super::size::{MAX_REPLICAS, Size, SizeError};
 use super::survey::Survey;
-use super::{Servers, StatefulSet, volume};
+use super::{Servers, StatefulSet, is_host_port, volume};
 use crate::wire::Pod;
 use crate::{InitialState, NEW_CLUSTER, Options};
 use quorumscale_state::Time;
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+/// How often a member introduces itself to the listed servers that are not in contact with it.
+const INTRODUCTION_INTERVAL: Duration = Duration::from_secs(2);
+/// The same with a DNS name, which takes a lookup each time.
+const LOOKUP_INTERVAL: Duration = Duration::from_secs(5);
+/// Limits the number of calls in a survey.
+const MAX_KNOWN: u64 = 4 * MAX_REPLICAS;
 
 /// This server's view of which servers exist.
 pub struct Roster {
@@ -30,13 +39,17 @@ struct List {
     /// The result of the last successful lookup.
     listed: Mutex<Vec<String>>,
     /// Other addresses at which there may be members.
-    known: Vec<String>,
+    known: Mutex<BTreeSet<String>>,
     initial_state: InitialState,
 }
 
 impl List {
     fn listed(&self) -> MutexGuard<'_, Vec<String>> {
         self.listed.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn known(&self) -> MutexGuard<'_, BTreeSet<String>> {
+        self.known.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -45,8 +58,8 @@ impl Roster {
         let source = match &options.stateful_set {
             Some(set) => Source::Pods(set.clone(), Arc::new(Size::open(&set.replicas_path)?)),
             None => {
-                let mut known = volume::former_members(&options.data_dir);
-                known.extend(options.peers.iter().map(|(_, address)| address.clone()));
+                let peers = options.peers.iter().map(|(_, address)| address.clone());
+                let known = Mutex::new(peers.chain(volume::former_members(&options.data_dir)).collect());
                 let servers = options.servers.clone().unwrap_or_default();
                 Source::Servers(List { servers, listed: Mutex::default(), known, initial_state: options.initial_state })
             }
@@ -69,6 +82,27 @@ impl Roster {
             *list.listed() = listed;
         }
         Ok(())
+    }
+
+    /// Includes a member that has introduced itself in all later surveys.
+    pub fn add_member(&self, address: &str) {
+        if let Source::Servers(list) = &self.source
+            && is_host_port(address)
+        {
+            let mut known = list.known();
+            if (known.len() as u64) < MAX_KNOWN {
+                known.insert(address.to_owned());
+            }
+        }
+    }
+
+    /// Returns the time between two introductions. It is zero for pods, which need none.
+    pub fn introduction_interval(&self) -> Duration {
+        match &self.source {
+            Source::Pods(..) => Duration::ZERO,
+            Source::Servers(list) if list.servers.dns_name().is_some() => LOOKUP_INTERVAL,
+            Source::Servers(_) => INTRODUCTION_INTERVAL,
+        }
     }
 
     /// Returns the part of this server's description that comes from its configuration.
@@ -98,8 +132,10 @@ impl Roster {
         };
         let resolved = self.resolve().await;
         let listed = list.listed().clone();
-        let seeds = [listed.as_slice(), list.known.as_slice()].concat();
-        let mut survey = client.survey_servers(&seeds, Pod { listed, ..own }).await;
+        let known: Vec<String> = list.known().iter().cloned().collect();
+        let seeds = [listed.as_slice(), known.as_slice()].concat();
+        let mut survey = client.survey_servers(&seeds, Pod { listed: listed.clone(), ..own }).await;
+        survey.excuse_unlisted(&listed);
         // The name may have more servers by now, so it counts as one that doesn't respond.
         if let Err(error) = resolved {
             survey.responses.insert(list.servers.entries.concat(), Err(CallError::Address(error)));

@@ -28,7 +28,10 @@ fn upgrade<T>(weak: &Weak<T>) -> Result<Arc<T>, Status> {
 
 #[tonic::async_trait]
 impl wire::Pods for PodService {
-    async fn describe(&self, _request: Request<wire::DescribePodRequest>) -> Result<Response<wire::Pod>, Status> {
+    async fn describe(&self, request: Request<wire::DescribePodRequest>) -> Result<Response<wire::Pod>, Status> {
+        if let Self::Empty(roster) = self {
+            upgrade(roster)?.add_member(&request.get_ref().member_address);
+        }
         self.pod().map(Response::new)
     }
 

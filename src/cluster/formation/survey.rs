@@ -68,6 +68,14 @@ impl Survey {
         (!failures.is_empty()).then(|| failures.join("; "))
     }
 
+    /// Ignores silent servers outside the list if all others are empty and an administrator has permitted a new cluster.
+    /// A former member may be gone for good.
+    pub fn excuse_unlisted(&mut self, listed: &[String]) {
+        if self.replicas().next().is_none() && self.responses.values().flatten().any(|server| server.may_create) {
+            self.responses.retain(|address, response| response.is_ok() || listed.contains(address));
+        }
+    }
+
     /// Returns true if a confirmed copy has replaced the cluster with these keys.
     pub fn has_successor(&self, keys: Option<&ServerKeys>) -> bool {
         keys.is_some_and(|keys| {

@@ -94,6 +94,11 @@ impl Quorum {
         }
     }
 
+    /// Returns the time since the last contact with a quorum, or since the start.
+    pub fn silence(&self) -> Duration {
+        self.contact().last_contact.elapsed()
+    }
+
     /// Returns true if there has been no contact with a quorum for [`TIMEOUT`].
     pub fn is_lost(&self) -> bool {
         #[cfg(any(test, feature = "testing"))]

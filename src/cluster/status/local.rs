@@ -115,8 +115,13 @@ impl LocalStatus {
         }
     }
 
+    /// Returns the replica in `cluster.preferred_leader`, or the one that has taken its place.
     pub fn preferred_leader(&self) -> Option<u64> {
-        self.preferred_leader.lock().unwrap_or_else(PoisonError::into_inner).map(|id| id.0)
+        let configured = (*self.preferred_leader.lock().unwrap_or_else(PoisonError::into_inner))?;
+        let feed = self.node.feed();
+        let newest = feed.view().pod_replica(configured.pod_ordinal()).map(|claim| claim.replica);
+        let successor = newest.filter(|id| *id > configured && feed.removed().contains(&configured));
+        Some(successor.unwrap_or(configured).0)
     }
 
     /// Returns the ID of the last entry in this replica's log.

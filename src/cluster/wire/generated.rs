@@ -1181,8 +1181,12 @@ impl<T: grpc::Transport> PeerClient<T> {
         self.0.unary("/quorumscale.peer.v1.Peer/CallFeature", request).await
     }
 }
-#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct DescribePodRequest {}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct DescribePodRequest {
+    /// The peer address of a caller that has data. An empty server then includes it in its surveys.
+    #[prost(string, tag = "1")]
+    pub member_address: ::prost::alloc::string::String,
+}
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Pod {
     #[prost(uint64, tag = "1")]

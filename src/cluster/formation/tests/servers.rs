@@ -14,6 +14,13 @@ async fn servers_form_grow_and_replace_their_predecessors() {
     servers.start(0);
     servers.wait_for_voters(&[11, 2, 3]).await;
     servers.assert_has_alice(0).await;
+    let second = servers.at(1);
+    for (preferred, effective) in [(1, 11), (3, 3), (9, 9)] {
+        second.set_preferred_leader(Some(ReplicaId(preferred)));
+        assert_eq!(second.replica.local_status.preferred_leader(), Some(effective));
+    }
+    second.set_preferred_leader(None);
+    drop(second);
     // The running servers still have the shorter list.
     servers.listed = Some(4);
     servers.start(3);
@@ -37,6 +44,24 @@ async fn empty_majority_waits_for_the_server_with_data() {
     request_recovery(&servers.volume(2), CopyStatus::Confirmed).unwrap();
     servers.wait_for_voters(&[11, 12, 3]).await;
     servers.assert_has_alice(0).await;
+    servers.stop_all().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn member_outside_the_list_prevents_a_second_cluster() {
+    let mut servers = listing(1).form(1).await;
+    servers.start(1);
+    servers.wait_for_voters(&[1, 2]).await;
+    servers.assert_has_alice(1).await;
+    servers.lose_volume(0).await;
+    servers.start(0);
+    servers.wait_for_reason(0, &format!("cluster recover\" on {}", servers.addresses.of(1))).await;
+
+    servers.stop(1).await;
+    servers.wait_for_reason(0, "the others might").await;
+    allow_bootstrap(&servers.volume(0)).unwrap();
+    servers.wait_for_voters(&[1]).await;
+    assert!(servers.at(0).view().user_by_name("alice").is_none());
     servers.stop_all().await;
 }
 
