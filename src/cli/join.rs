@@ -16,6 +16,9 @@ pub(super) struct Join {
     /// Token from "cluster invite", or file:PATH
     #[arg(value_name = "TOKEN", value_parser = super::secret::text)]
     token: Vec<String>,
+    /// Join as a witness, which stores the data and votes, but serves no clients
+    #[arg(long)]
+    witness: bool,
     #[command(flatten)]
     machine: MachineArgs,
 }
@@ -60,6 +63,7 @@ pub(super) async fn run(context: &mut Context<'_>, args: &Join) -> Result<(), Er
         data_dir: paths.data_dir.clone(),
         unix_socket: paths.unix_socket.clone(),
         peers: Vec::new(),
+        is_witness: args.witness,
     };
     let welcome = machine::stop_for(&paths, request_admission(context, token, &new)).await?;
     context.eprintln(&format!("Joined the cluster as replica {}", welcome.replica));
@@ -79,7 +83,7 @@ pub(super) async fn run(context: &mut Context<'_>, args: &Join) -> Result<(), Er
     let config = paths.write_config(context, &text)?;
     context.eprintln(&format!("Wrote {}", paths.config.display()));
     suggest_import(context, &welcome.configuration);
-    if new.virtual_ip.is_some_and(|ip| !ip.is_loopback()) {
+    if !new.is_witness && new.virtual_ip.is_some_and(|ip| !ip.is_loopback()) {
         machine::allow_virtual_ip(context, &paths)?;
     }
     let missing: Vec<String> = check_files(&config).await.faults.iter().map(ToString::to_string).collect();

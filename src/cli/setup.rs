@@ -249,6 +249,7 @@ fn new_replica(id: u64, paths: &ReplicaPaths, address: IpAddr, entry: &EntryPoin
         data_dir: paths.data_dir.clone(),
         unix_socket: paths.unix_socket.clone(),
         peers: Vec::new(),
+        is_witness: false,
     }
 }
 

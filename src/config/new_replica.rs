@@ -72,6 +72,7 @@ pub struct NewReplica {
     pub unix_socket: PathBuf,
     /// The members of the cluster to join. Empty when creating a new cluster.
     pub peers: Vec<Peer>,
+    pub is_witness: bool,
 }
 
 /// Returns the shared part of a replica's file as YAML, or an empty string if there is no file.
@@ -200,6 +201,9 @@ impl NewReplica {
         set(&mut map, "cluster.listen_addr", &self.peer_listener().to_string());
         set(&mut map, "cluster.advertise_addr", &SocketAddr::new(self.address, self.peer_port).to_string());
         put(&mut map, "cluster.client_addresses", Value::List(vec![Value::Text(self.address.to_string())]));
+        if self.is_witness {
+            set(&mut map, "cluster.witness", "true");
+        }
         if is_automatic || self.peers.is_empty() {
             // Bootstrap only once. Otherwise a replica that lost its data would create a second cluster.
             set(&mut map, "cluster.initial_state", "existing");

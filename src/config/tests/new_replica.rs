@@ -14,7 +14,16 @@ fn replica(id: u64, address: &str) -> NewReplica {
         data_dir: "/data".into(),
         unix_socket: "/run/s".into(),
         peers: Vec::new(),
+        is_witness: false,
     }
+}
+
+#[test]
+fn witness_joins_without_client_addresses_or_a_relay() {
+    let new = NewReplica { is_witness: true, ..replica(3, "192.0.2.3") };
+    let config = loaded(&new.joining_file("join", "server_url: http://vpn.example.com\n", None).unwrap());
+    assert!(config.get(crate::key::CLUSTER_WITNESS));
+    assert!(config.cluster.client_addresses.is_empty() && config.derp.server.is_none());
 }
 
 #[test]
