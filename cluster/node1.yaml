@@ -8,18 +8,13 @@ data_dir: ../run/node1
 unix_socket: ../run/node1/quorumscale.sock
 
 cluster:
-  id: 1
   listen_addr: 127.0.0.1:7946
   advertise_addr: 127.0.0.1:7946
   secret_path: ../run/node1/secret
   client_addresses: [127.0.0.1]
   # All replicas listen on this address too.
   virtual_ip: 127.0.0.100
-  # The initial members. This list is the same on all three replicas.
-  peers:
-    - { id: 1, address: "127.0.0.1:7946" }
-    - { id: 2, address: "127.0.0.2:7946" }
-    - { id: 3, address: "127.0.0.3:7946" }
+  servers: [127.0.0.1, 127.0.0.2, 127.0.0.3]
 
 derp:
   server:

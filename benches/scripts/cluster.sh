@@ -103,7 +103,8 @@ fresh_cluster() {
   cli users create bench >/dev/null
 }
 
-# Derives each replica's configuration from cluster/node1.yaml, changing the addresses and directories.
+# Derives each replica's configuration from cluster/node1.yaml, changing the addresses and directories. Fixed IDs let
+# some replicas remain learners.
 write_configurations() (
   local replica secret peers=
   umask 077
@@ -111,9 +112,9 @@ write_configurations() (
   for replica in $(seq "$voters"); do peers+="{ id: $replica, address: \"127.0.77.$replica:7946\" }, "; done
   for replica in $(seq "$replicas"); do
     mkdir -p "$cluster/node$replica"
-    sed -e '/^ *- { id:/d' -e '/virtual_ip:/d' -e "s/127\.0\.0\.10*/127.0.77.$replica/g" \
+    sed -e '/virtual_ip:/d' -e "s/127\.0\.0\.10*/127.0.77.$replica/g" \
       -e "s|\.\./run/node1|$cluster/node$replica|" \
-      -e "s/^  id: 1$/  id: $replica/" -e "s/^  peers:$/  peers: [${peers%, }]/" \
+      -e "s/^  servers: .*/  id: $replica\n  peers: [${peers%, }]/" \
       "$root/cluster/node1.yaml" >"$(config "$replica")"
     printf '%s\n' "$secret" >"$cluster/node$replica/secret"
   done

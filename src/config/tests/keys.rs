@@ -38,8 +38,9 @@ fn example_replicas_are_distinct() {
         .collect();
     for (n, config) in (1..).zip(&replicas) {
         let ip = format!("127.0.0.{n}");
-        assert_eq!(config.cluster.id, n);
-        assert_eq!(config.cluster.peers, replicas[0].cluster.peers);
+        let config = config.source.with_identity(n, &format!("{ip}:7946")).config;
+        assert_eq!(config.cluster.servers.as_ref().unwrap().entries.len(), 3);
+        assert_eq!(config.cluster.servers, replicas[0].cluster.servers);
         assert_eq!(config.server_url.as_str(), "http://127.0.0.100:8080");
         assert_eq!(config.listen_addr.to_string(), format!("{ip}:8080"));
         assert_eq!(config.cluster.listen_addr.unwrap().to_string(), format!("{ip}:7946"));
