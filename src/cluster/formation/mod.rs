@@ -52,6 +52,7 @@ mod addresses;
 mod admit;
 mod client;
 mod decide;
+mod given_up;
 mod join;
 mod member;
 mod reconcile;
@@ -65,6 +66,7 @@ mod tests;
 mod volume;
 
 pub use addresses::{AddressError, own_address};
+pub(crate) use given_up::is_given_up;
 pub(crate) use join::join;
 pub(crate) use member::Member;
 pub use quorumscale_cluster_types::servers::Servers;

@@ -78,9 +78,12 @@ impl Survey {
 
     /// Returns true if a confirmed copy has replaced the cluster with these keys.
     pub fn has_successor(&self, keys: Option<&ServerKeys>) -> bool {
-        keys.is_some_and(|keys| {
-            self.replicas().any(|pod| !pod.unconfirmed && pod.previous_cluster_ids.contains(&keys.cluster_id))
-        })
+        keys.is_some_and(|keys| self.is_replaced(&keys.cluster_id))
+    }
+
+    /// Returns true if a confirmed copy has replaced the cluster with this ID.
+    pub fn is_replaced(&self, cluster_id: &str) -> bool {
+        self.replicas().any(|pod| !pod.unconfirmed && pod.previous_cluster_ids.iter().any(|id| id == cluster_id))
     }
 
     /// Returns true if a replica can never be a member again. `keys` identify its cluster, if it knows them yet.

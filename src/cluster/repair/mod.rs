@@ -11,6 +11,8 @@
 //!    hold the only copy of a write, as after a [divergence](crate::raft::divergence). Corrupt data may not open, so
 //!    the entry is also kept in a separate file (`checkpoint`).
 //! 3. The server has not been repaired within a day, which would indicate bad hardware or a bug (`evidence`).
+//!
+//! With automatic membership, an administrator overrides the first two by removing the replica or recovering the cluster.
 
 mod checkpoint;
 mod evidence;
@@ -22,7 +24,7 @@ pub use evidence::pretend_recent_repair;
 use crate::blocking::blocking;
 use crate::health::disk_space::size;
 use crate::replica::Replica;
-use crate::{Options, StartError, store};
+use crate::{Options, StartError, formation, store};
 use checkpoint::Checkpoint;
 use evidence::Evidence;
 use quorumscale_state::Time;
@@ -145,10 +147,14 @@ impl<'a> Repair<'a> {
     async fn attempt(&mut self) -> Result<(), Obstacle> {
         let (evidence, id) = (Evidence::of(&self.options.data_dir), self.checkpoint.id);
         evidence.check_interval(id)?;
-        self.survey.check(&self.checkpoint).await?;
+        if let Err(obstacle) = self.survey.check(&self.checkpoint).await
+            && !formation::is_given_up(self.options, id, &self.checkpoint.cluster_id).await
+        {
+            return Err(obstacle);
+        }
         evidence.check_room(self.options.disk_reserve)?;
         tracing::error!(
-            "the data of replica {id} is corrupt ({}). A majority of the replicas agree without it, so it is moving to \
+            "the data of replica {id} is corrupt ({}). The cluster doesn't depend on it, so it is moving to \
              {}, and this server is joining again as a new replica",
             self.reason,
             evidence.directory().display()

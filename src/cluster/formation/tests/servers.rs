@@ -93,6 +93,21 @@ async fn removed_server_stays_out_until_it_restarts() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn corrupt_server_rejoins_after_its_removal() {
+    let mut servers = listing(3).form(3).await;
+    let store = servers.volume(2).join("store");
+    eventually("the replica writes its checkpoint", || store.join("checkpoint.json").exists()).await;
+    servers.stop(2).await;
+    std::fs::write(store.join("CURRENT"), "MANIFEST-999999\n").unwrap();
+    create(&servers.at(0), "bob").await;
+    servers.at(0).remove(ReplicaId(3)).await.unwrap();
+    servers.start(2);
+    servers.wait_for_voters(&[1, 2, 13]).await;
+    assert!(servers.volume(2).join("corrupt/store").exists());
+    servers.stop_all().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn replica_with_a_configured_id_rejoins_on_request() {
     let mut replicas = TestReplicas::three().await;
     create(replicas.at(1), "alice").await;
