@@ -298,7 +298,8 @@ async fn serve(mut config: Config, attempt: &mut Option<Attempt>) -> Result<(), 
     turns.claim();
     tracing::info!("stopping");
     let handover = (drain_time(&sites.hubs()) > DRAIN).then_some(HANDOVER.saturating_sub(signaled_at.elapsed()));
-    quorumscale_cluster::end_process_after(STOP_TIMEOUT + handover.unwrap_or_default());
+    // If the server has to restart and doesn't get that far, only a failure makes the service manager start it again.
+    quorumscale_cluster::end_process_after(STOP_TIMEOUT + handover.unwrap_or_default(), i32::from(signal.is_none()));
     // Hand over the virtual IP first, because that requires a write.
     stop_access.cancel();
     let _ = tokio::join!(access, sites.flush_usage(), quorumscale_cluster::archive::flush(&cluster));

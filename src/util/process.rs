@@ -40,13 +40,13 @@ pub fn end_stuck_process(reason: String, next: &'static str) -> ! {
     exit_now(1)
 }
 
-/// Exits with status 0 if the process is still running after `time_limit`, which bounds the duration of a shutdown. As
+/// Exits with `status` if the process is still running after `time_limit`, which bounds the duration of a shutdown. As
 /// with a crash, all acknowledged writes are already on disk.
-pub fn end_process_after(time_limit: Duration) {
+pub fn end_process_after(time_limit: Duration, status: i32) {
     std::thread::spawn(move || {
         std::thread::sleep(time_limit);
         tracing::warn!("shutdown did not finish within {time_limit:?}; exiting now");
-        exit_now(0)
+        exit_now(status)
     });
 }
 
