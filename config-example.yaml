@@ -7,6 +7,8 @@
 # QUORUMSCALE_KEY and HEADSCALE_KEY override a key: uppercase the key, replace dots with "_", and
 # separate list items with spaces. Run "quorumscale configtest" to validate a file.
 #
+# To read a secret from a file, write file:PATH as its value.
+#
 # Tailnet-wide settings can also be stored in the cluster, where they override this file and take
 # effect without a restart. See "quorumscale settings list".
 
@@ -82,6 +84,10 @@ unix_socket: quorumscale-data/quorumscale.sock
 # Imports the Headscale database that this configuration names when a single server starts without
 # users or nodes.
 #import_on_start: true
+
+# An admin's API key from "quorumscale generate api-key", which is valid for 90 days. It is added
+# only if the tailnet has never had an API key. Default: none.
+#initial_api_key: file:initial-api-key
 
 # The admin socket's file mode, in octal. Anyone who can connect has full admin access.
 #unix_socket_permission: "0770"
@@ -177,14 +183,21 @@ unix_socket: quorumscale-data/quorumscale.sock
 
 # Replication settings. Without this section, the server runs as a single replica.
 #cluster:
-  # This replica's ID, which must be unique in the cluster. Default: 1, unless cluster.stateful_set
-  # assigns the ID.
+  # The HOST or HOST:PORT of every server, or a single DNS name that has an address for each. The
+  # servers then form a cluster, join it and replace their predecessors automatically, in place of
+  # id and peers. The default port is 7946. Default: none.
+  #servers: [192.0.2.1]
+  # How many servers cluster.servers must have before they form a new cluster. Default: 3 for a DNS
+  # name, otherwise the length of cluster.servers.
+  #bootstrap_expect: 3
+  # This replica's ID, which must be unique in the cluster. Default: 1, unless cluster.servers or
+  # cluster.stateful_set is set.
   #id: 1
   # The address on which this replica listens for other replicas. Default: this replica's address in
-  # cluster.peers.
+  # cluster.peers, or the wildcard address with cluster.servers.
   #listen_addr: 192.0.2.1:7946
   # The HOST:PORT at which other replicas reach this one. Default: this replica's address in
-  # cluster.peers, otherwise cluster.listen_addr.
+  # cluster.servers or cluster.peers, otherwise cluster.listen_addr.
   #advertise_addr: 192.0.2.1:7946
   # The initial members of the cluster. Use the same list on each of them. A replica that joins
   # later with "cluster add" is not listed. Default: none.
@@ -194,7 +207,7 @@ unix_socket: quorumscale-data/quorumscale.sock
   #  - { id: 3, address: "192.0.2.3:7946" }
   # How the replica starts if data_dir is empty. With "new", it creates a cluster. With "existing",
   # it assumes that its data was lost, and exits with recovery instructions. Set "existing" after
-  # the first start, as "setup" does.
+  # the first start, as "setup" does. With cluster.servers, "existing" only prevents a new cluster.
   #initial_state: new
   #stateful_set:
     # The name of this pod, which ends in its ordinal. Enables automatic membership for the pods of
@@ -215,8 +228,11 @@ unix_socket: quorumscale-data/quorumscale.sock
   # The file with the previous secret, which is also accepted during a rotation. Default: none.
   #previous_secret_path: secret.previous
   # The IP addresses at which clients reach this replica. Default: the IP address in server_url or
-  # listen_addr.
+  # listen_addr, or this server's entry in cluster.servers.
   #client_addresses: [192.0.2.1]
+  # Makes this replica a witness, which stores the data and votes, but serves no clients and doesn't
+  # keep the leadership. It has no client port, relay, virtual IP or Funnel ingress.
+  #witness: false
   # The network interface for the virtual IP. Default: the interface on the virtual IP's subnet.
   #virtual_ip_interface: eth0
   # How often the leader sends heartbeats. The default election timeouts scale with it. Default:
@@ -680,6 +696,9 @@ unix_socket: quorumscale-data/quorumscale.sock
   # Keeps the current data format during an upgrade, so that all replicas can go back to the
   # previous release.
   #hold_format: false
+  # The URL of a directory that always has the latest release. If set, each replica checks it daily,
+  # and the cluster's status reports a newer release. Default: none.
+  #release_url: https://example.com/quorumscale/latest
 
 #quotas:
   # The number of nodes that a new hosted tailnet may have.

@@ -148,6 +148,35 @@ export interface components {
     ApiKeysAnswer: {
       apiKeys: components["schemas"]["ListedApiKey"][];
     };
+    ApplyAction: "create" | "update" | "replace" | "remove";
+    ApplyPlan: {
+      access: components["schemas"]["PolicyComparison"] | null;
+      problems: components["schemas"]["ApplyProblem"][];
+      skipped: string[];
+      steps: components["schemas"]["ApplyStep"][];
+      warnings: string[];
+    };
+    ApplyProblem: {
+      line: number;
+      message: string;
+    };
+    ApplyRequest: {
+      body: string | null;
+      entry: string | null;
+      method: string;
+      newUserId: string | null;
+      path: string;
+      revision: string | null;
+      secretOutputFile: string | null;
+    };
+    ApplyStep: {
+      action: components["schemas"]["ApplyAction"];
+      details: string[];
+      impactTarget: string | null;
+      refusal: string | null;
+      requests?: components["schemas"]["ApplyRequest"][];
+      subject: string;
+    };
     ApproveNodeRequestBody: {
       revoke?: boolean | null;
     };
@@ -282,6 +311,9 @@ export interface components {
       peerRelay: number;
       relay: number;
     };
+    CancelUpgradeRequestBody: {
+      abandon?: boolean | null;
+    };
     ChangeGroupRequestBody: {
       add?: string[] | null;
       create?: boolean | null;
@@ -341,6 +373,7 @@ export interface components {
       pods?: components["schemas"]["PodStatus"][];
       preferred_leader: number | null;
       rehearsal: boolean;
+      removed?: number[];
       restricts_access: boolean;
       server_url: string;
       stranded: number;
@@ -349,6 +382,7 @@ export interface components {
       unstable: string | null;
       urls: components["schemas"]["ReplicaUrl"][];
       warnings: string[];
+      witnesses?: number[];
       writes_refused: string | null;
     };
     ClusterEvent: {
@@ -403,6 +437,7 @@ export interface components {
       expiration?: string | null;
       owner?: string | null;
       role?: string | null;
+      secret?: string | null;
     };
     CreateBackupRequestBody: {
       passphrase: string;
@@ -423,6 +458,7 @@ export interface components {
       preapproved?: boolean | null;
       replaces?: string | number | null;
       reusable?: boolean | null;
+      secret?: string | null;
       user?: string | number | null;
     };
     CreateServiceRequestBody: {
@@ -1018,6 +1054,7 @@ export interface components {
       machine: components["schemas"]["Machine"];
     };
     MachineList: {
+      appliedFilters?: string[];
       formerUrl?: string[];
       machines: components["schemas"]["Machine"][];
       multipleConnections?: string[];
@@ -1315,6 +1352,12 @@ export interface components {
       name: string;
       text: string;
     };
+    PlanTailnetFileRequestBody: {
+      document: string;
+      files?: {
+        [key: string]: string;
+      } | null;
+    };
     PodStatus: {
       ordinal: number;
       rejoined: components["schemas"]["Rejoin"] | null;
@@ -1571,6 +1614,7 @@ export interface components {
       "POST /apikey": components["schemas"]["CreateApiKeyRequestBody"];
       "POST /apikey/expire": components["schemas"]["ExpireApiKeyRequestBody"];
       "POST /apikey/revoke-chain": components["schemas"]["RevokeApiKeyChainRequestBody"];
+      "POST /apply/plan": components["schemas"]["PlanTailnetFileRequestBody"];
       "POST /auth/approve": components["schemas"]["AuthApproveRequestBody"];
       "POST /auth/register": components["schemas"]["AuthRegisterRequestBody"];
       "POST /auth/reject": components["schemas"]["AuthRejectRequestBody"];
@@ -1579,6 +1623,9 @@ export interface components {
       "POST /cluster/member": components["schemas"]["AddMemberRequestBody"];
       "POST /cluster/skip": components["schemas"]["SkipLogEntryRequestBody"];
       "POST /cluster/snapshot": components["schemas"]["CreateBackupRequestBody"];
+      "POST /cluster/upgrade": components["schemas"]["StartUpgradeRequestBody"];
+      "POST /cluster/upgrade/cancel": components["schemas"]["CancelUpgradeRequestBody"];
+      "POST /cluster/upgrade/parts": components["schemas"]["UploadReleaseRequestBody"];
       "POST /console/links": components["schemas"]["CreateConsoleLinkRequestBody"];
       "POST /debug/node": components["schemas"]["DebugCreateNodeRequestBody"];
       "POST /diagnose": components["schemas"]["DiagnoseRequestBody"];
@@ -1691,6 +1738,8 @@ export interface components {
       "POST /apikey/expire": components["schemas"]["Empty"];
       "POST /apikey/revoke-chain": components["schemas"]["Offboarded"];
       "DELETE /apikey/{prefix}": components["schemas"]["Empty"];
+      "GET /apply": components["schemas"]["TailnetFile"];
+      "POST /apply/plan": components["schemas"]["ApplyPlan"];
       "GET /approvals": components["schemas"]["NodesAnswer"];
       "GET /audit": components["schemas"]["AuditList"];
       "GET /auth": components["schemas"]["PendingAuthList"];
@@ -1717,6 +1766,11 @@ export interface components {
       "GET /cluster/snapshot": unknown;
       "POST /cluster/snapshot": unknown;
       "GET /cluster/stranded": components["schemas"]["StrandedList"];
+      "GET /cluster/upgrade": components["schemas"]["UpgradeStatus"];
+      "POST /cluster/upgrade": components["schemas"]["UpgradeStatus"];
+      "POST /cluster/upgrade/cancel": components["schemas"]["UpgradeStatus"];
+      "POST /cluster/upgrade/finish": components["schemas"]["Empty"];
+      "POST /cluster/upgrade/parts": components["schemas"]["Empty"];
       "GET /cluster/verify": components["schemas"]["Verification"];
       "GET /connectivity": components["schemas"]["RelayedNodes"];
       "POST /console/links": components["schemas"]["ConsoleLink"];
@@ -2112,6 +2166,13 @@ export interface components {
       source: components["schemas"]["End"];
     };
     Stage: "name" | "access" | "online" | "policy" | "route" | "clients" | "path";
+    StartUpgradeRequestBody: {
+      checksums?: string | null;
+      signature?: string | null;
+      skipBackup?: boolean | null;
+      url?: string | null;
+      waitSeconds?: number | null;
+    };
     StoredRecording: {
       command: string;
       id: string;
@@ -2150,6 +2211,9 @@ export interface components {
       content: string;
       key: string;
       leftOut?: string[];
+    };
+    TailnetFile: {
+      document: string;
     };
     TailnetList: {
       tailnets: components["schemas"]["TailnetSummary"][];
@@ -2249,6 +2313,43 @@ export interface components {
         storageMib?: number | null;
         writesPerSecond?: number | null;
       } | null;
+    };
+    UpgradePhase:
+      | "staging"
+      | "backing-up"
+      | "installing"
+      | "waiting"
+      | "finishing"
+      | "finished"
+      | "rolling-back"
+      | "rolled-back"
+      | "abandoned";
+    UpgradeProgress: {
+      active: boolean;
+      backup?: string;
+      failure?: string;
+      finishes?: string;
+      phase: components["schemas"]["UpgradePhase"];
+      replicas: components["schemas"]["UpgradeReplica"][];
+      started: string;
+      summary: string;
+      version: string;
+    };
+    UpgradeReplica: {
+      id: number;
+      missingFile?: string;
+      problem?: string;
+      state: string;
+      version: string;
+    };
+    UpgradeStatus: {
+      releaseUrl: string;
+      upgrade?: components["schemas"]["UpgradeProgress"];
+    };
+    UploadReleaseRequestBody: {
+      data: string;
+      file: string;
+      offset: number;
     };
     UsageList: {
       usage: components["schemas"]["TailnetUsage"][];
