@@ -21,8 +21,9 @@ use quorumscale_cluster::Cluster;
 use quorumscale_cluster::crashes::spawn_restarting;
 use quorumscale_release::{Installer, Version};
 use quorumscale_settings::TailnetSettings;
+use quorumscale_util::boxed;
 use quorumscale_util::outbound::Outbound;
-use quorumscale_util::supervisor::spawn_cancellable;
+use quorumscale_util::supervisor::{spawn_cancellable, supervised};
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -41,7 +42,8 @@ pub fn start(
     let (installer, for_check) = (Installer::of_this_service(), outbound.clone());
     if let Some(installer) = installer.clone() {
         spawn_cancellable(stop, dpkg::report_failure(cluster.clone(), installer.clone()));
-        spawn_cancellable(stop, agent::finish_forgotten(cluster.clone(), installer));
+        let finish = supervised(agent::finish_forgotten(cluster.clone(), installer));
+        boxed::spawn(stop.clone().run_until_cancelled_owned(finish));
     }
     spawn_restarting(stop, cluster, "the upgrade's coordinator", coordinator::run);
     spawn_restarting(stop, cluster, "the upgrade's agent", move |cluster| {
