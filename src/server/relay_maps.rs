@@ -27,7 +27,7 @@ pub async fn start(
     // settings, and for an admin to correct them.
     let view = cluster.view();
     let may_be_stored = view.settings().is_none() || view.stored_settings().any(|(key, _)| key.starts_with("derp."));
-    if loaded.map.regions.is_empty() && !has_relay && !may_be_stored {
+    if loaded.map.regions.is_empty() && !has_relay && !may_be_stored && !cluster.is_witness(cluster.id()) {
         return Err(no_relay(&loaded.failed));
     }
     let (sender, receiver) = watch::channel(Arc::new(loaded.map));

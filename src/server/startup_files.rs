@@ -141,7 +141,7 @@ impl FileReport {
 
     async fn check_relay_maps(&mut self, config: &Config) {
         let derp = &config.derp;
-        if derp.paths.is_empty() {
+        if derp.paths.is_empty() || config.get(quorumscale_config::key::CLUSTER_WITNESS) {
             return;
         }
         let mut loader = MapLoader::new(MapSources { urls: Vec::new(), paths: derp.paths.clone() });
