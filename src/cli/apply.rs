@@ -32,7 +32,7 @@ const UNCHANGED: &str = "\nNothing was changed.";
 #[derive(Debug, Args)]
 pub(super) struct Apply {
     /// Tailnet file in YAML format
-    #[arg(short, long, value_name = "string", required_unless_present = "export")]
+    #[arg(short, long, value_name = "string", required = true)]
     file: Option<PathBuf>,
     /// Show the plan without applying it, and exit with status 2 if the tailnet differs from the file
     #[arg(long)]

@@ -21,7 +21,7 @@ const ARGUMENTS: &str = "arguments";
 /// Returns the long names of the flags that can be given as arguments, in order.
 pub(in crate::cli) fn flags(path: &[&str], command: &Command) -> Vec<&'static str> {
     match path {
-        ["check", _] | ["policy", "set" | "check" | "test"] => vec!["file"],
+        ["apply"] | ["check", _] | ["policy", "set" | "check" | "test"] => vec!["file"],
         ["dns", "records", "add" | "delete"] | ["debug", "create-node"] => vec!["name"],
         ["lock", "allow-init"] => vec!["node"],
         ["nodes", "register"] => vec!["key"],
