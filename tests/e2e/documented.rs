@@ -427,8 +427,16 @@ async fn kubernetes_operator_guide() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn apply_guide() {
-    let cluster = Cluster::start(1).await;
+    let cluster = Cluster::start(3).await;
     Page::open("docs/guides/apply.md").with(&cluster).finish().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn secrets_guide() {
+    let cluster = Cluster::start(3).await;
+    cluster.set_policy(1, r#"{"tagOwners": {"tag:server": []}}"#);
+    Page::open("docs/guides/secrets.md").with(&cluster).finish().await;
+    assert!(cluster.cli(1, "preauthkeys list").contains("tag:server"));
 }
 
 #[tokio::test(flavor = "multi_thread")]

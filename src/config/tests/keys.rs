@@ -174,7 +174,8 @@ fn only_local_keys_are_outside_the_catalog() {
         "listen_addr metrics_listen_addr unix_socket trusted_ tls_ acme_ console.enabled derp.server. \
          dns.authoritative.listen_addr dns.authoritative.resolvers",
         // Local files and programs, which callers of the API must not choose.
-        "data_dir import_on_start noise.private_key_path policy.mode policy.path dns.challenge_command log. cli.",
+        "data_dir import_on_start initial_api_key noise.private_key_path policy.mode policy.path \
+         dns.challenge_command log. cli.",
         // Needed before the replica can read the cluster's settings.
         "cluster.id cluster.listen_addr cluster.advertise_addr cluster.peers cluster.initial_state \
          cluster.servers cluster.bootstrap_expect \

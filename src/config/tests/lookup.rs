@@ -159,7 +159,8 @@ fn all_keys_can_be_set_in_environment() {
         let baseline = load(None, &baseline).unwrap();
         let changed = match load(None, &environment) {
             Err(_) => true,
-            // Comparing configurations doesn't cover these two keys.
+            // Comparing configurations doesn't cover these keys.
+            Ok(loaded) if key.path == "initial_api_key" => *loaded.config.get(crate::key::INITIAL_API_KEY) == *"bogus",
             Ok(loaded) if key.path == "trusted_hosts" => loaded.config.get(crate::key::TRUSTED_HOSTS) == ["bogus"],
             Ok(loaded) if key.path == "acme_profile" => loaded.config.get(crate::key::ACME_PROFILE) == "bogus",
             Ok(loaded) => loaded.config != baseline.config || loaded.notes != baseline.notes,
