@@ -30,6 +30,8 @@ pub struct InviteRequest {
     pub role: String,
     /// Deletes the user's current sign-in methods and sessions, and revokes their keys.
     pub reset: bool,
+    /// Limits the user to applications. A guest cannot add nodes.
+    pub guest: bool,
 }
 
 #[derive(Deserialize, JsonSchema, Serialize)]
@@ -126,7 +128,7 @@ pub async fn open(options: &Options, text: &str) -> Result<(String, Arc<User>), 
 
 impl InviteRequest {
     fn check(&self, options: &Options, id: String) -> Result<NewInvite, OperationError> {
-        let Self { name, email, role, reset } = self;
+        let Self { name, email, role, reset, guest } = self;
         if !email.is_empty() && !quorumscale_accounts::mail::is_address(email) {
             return Err(OperationError::conflict(format!(
                 "{email:?} is not an email address: use the form bob@example.com"
@@ -139,6 +141,7 @@ impl InviteRequest {
             secret: seal(options, PURPOSE, random_hex::<32>().as_bytes())?,
             email: email.clone(),
             resets: *reset,
+            is_guest: *guest,
             id,
         })
     }

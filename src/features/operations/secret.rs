@@ -138,6 +138,7 @@ fn created_key(done: &Done) -> Option<(&str, Option<Lifetime>)> {
     match done {
         Done::PreAuthKey(key) => Some((&key.prefix, lifetime(key.created, key.expiration))),
         Done::ApiKey(key) => Some((&key.prefix, lifetime(key.created, key.expiration))),
+        Done::AppToken(token) => Some((&token.id, lifetime(token.created, Some(token.expires)))),
         Done::OauthClient(client) => Some((&client.id, None)),
         Done::FederatedIdentity(identity) => Some((identity.id.strip_prefix(FederatedIdentity::ID_PREFIX)?, None)),
         Done::ConsoleSession(session) => Some((&session.id, lifetime(session.created, Some(session.expires)))),

@@ -49,7 +49,7 @@ pub enum FunnelEdit {
     /// Registers the client of a pending login as a replica's ingress node, and deletes the previous one. The replica
     /// reads the login's ID from its own `tailscaled`, so there is no credential that another client could use.
     Join { replica: ReplicaId, login: AuthId, seed: u64 },
-    /// Stores a report. It is ignored if Funnel is off, or if the replica has since been restarted or removed.
+    /// Stores a report. It is ignored if the ingresses are off, or if the replica has since been restarted or removed.
     Report { replica: ReplicaId, report: IngressReport },
 }
 
@@ -101,6 +101,11 @@ impl State {
         self.funnel().is_some()
     }
 
+    /// Returns true if the replicas run their ingresses, which Funnel and applications both need.
+    pub fn is_ingress_enabled(&self) -> bool {
+        self.is_funnel_enabled() || crate::apps::exist(self)
+    }
+
     /// Returns a replica's ingress node, even while Funnel is off.
     pub fn ingress_node(&self, replica: ReplicaId) -> Option<&Arc<Node>> {
         self.node(**self.tables.ingress_nodes.get(&replica)?)
@@ -127,7 +132,7 @@ impl State {
 
     /// Returns the health of a replica's ingress.
     pub fn ingress_health(&self, id: ReplicaId) -> IngressHealth {
-        if !self.is_funnel_enabled() {
+        if !self.is_ingress_enabled() {
             return IngressHealth::Disabled;
         }
         let Some(replica) = self.replica(id).filter(|replica| replica.standing == Standing::Serving) else {
@@ -177,18 +182,25 @@ pub(crate) fn edit(txn: &mut Transaction, edit: &FunnelEdit) -> Outcome {
         FunnelEdit::Enable { by } => enable(txn, by)?,
         FunnelEdit::Disable => {
             txn.delete::<FunnelTable>(&());
-            let replicas: Vec<ReplicaId> = txn.tables.ingress_reports.keys().copied().collect();
-            replicas.iter().for_each(|replica| txn.delete::<IngressReports>(replica));
+            forget_reports_if_stopped(txn);
         }
         FunnelEdit::Join { replica, login, seed } => return join(txn, *replica, login, *seed),
         FunnelEdit::Report { replica, report } => {
             let is_current = txn.replica(*replica).is_some_and(|stored| stored.incarnation == report.incarnation);
-            if is_current && txn.is_funnel_enabled() {
+            if is_current && txn.is_ingress_enabled() {
                 txn.put::<IngressReports>(*replica, report.clone());
             }
         }
     }
     Ok(Done::Nothing)
+}
+
+/// Deletes the reports once nothing needs the ingresses.
+pub(crate) fn forget_reports_if_stopped(txn: &mut Transaction) {
+    if !txn.is_ingress_enabled() {
+        let replicas: Vec<ReplicaId> = txn.tables.ingress_reports.keys().copied().collect();
+        replicas.iter().for_each(|replica| txn.delete::<IngressReports>(replica));
+    }
 }
 
 fn enable(txn: &mut Transaction, by: &str) -> Result<(), Refused> {
@@ -203,7 +215,7 @@ fn enable(txn: &mut Transaction, by: &str) -> Result<(), Refused> {
 }
 
 fn join(txn: &mut Transaction, replica: ReplicaId, auth_id: &AuthId, seed: u64) -> Outcome {
-    if !txn.is_funnel_enabled() {
+    if !txn.is_ingress_enabled() {
         return Err(NodeConflict::FunnelDisabled.into());
     }
     txn.replica(replica).ok_or(Refused::ReplicaGone)?;

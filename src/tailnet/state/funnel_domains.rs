@@ -1,7 +1,7 @@
 //! Custom domains for Funnel, each with a node and its standbys.
 
 use crate::apply::{Edited, Transaction};
-use crate::table::FunnelDomains;
+use crate::table::{FunnelDomains, Nodes};
 use crate::{DnsName, Done, Limit, Missing, Node, NodeId, Owner, Refused, State, TailnetConflict, UserId};
 use serde::{Deserialize, Serialize};
 
@@ -23,6 +23,23 @@ pub struct SetFunnelDomain {
 }
 
 impl DomainHost {
+    pub fn of(node: &Node) -> Self {
+        Self { node: node.id, owner: Some(node.owner.clone()) }
+    }
+
+    /// Keeps a node that has changed hands from serving again when it returns to its first owner.
+    pub(crate) fn follow_owner(&mut self, state: &State) {
+        if state.node(self.node).is_some() && self.resolve(state).is_none() {
+            self.owner = None;
+        }
+    }
+
+    pub(crate) fn follow_merge(&mut self, from: UserId, into: UserId) {
+        if self.owner == Some(Owner::User(from)) {
+            self.owner = Some(Owner::User(into));
+        }
+    }
+
     /// Returns `None` if the node is deleted, belongs to another user, or has lost a tag.
     pub fn resolve<'s>(&self, state: &'s State) -> Option<&'s Node> {
         let owner = self.owner.as_ref()?;
@@ -51,8 +68,7 @@ impl SetFunnelDomain {
             return Ok(Edited::audited(Done::Nothing, "funnel_domain.delete", domain, ""));
         }
         txn.hosted.domains().try_for_each(|(other, _)| check_outside(&domain, other))?;
-        let hosts =
-            self.nodes.iter().map(|id| Some(DomainHost { node: *id, owner: Some(txn.node(*id)?.owner.clone()) }));
+        let hosts = self.nodes.iter().map(|id| Some(DomainHost::of(txn.node(*id)?)));
         let hosts = hosts.collect::<Option<_>>().ok_or(Refused::NodeNotFound)?;
         txn.put::<FunnelDomains>(domain.clone(), hosts);
         if txn.tables.funnel_domains.len() > MAX_DOMAINS {
@@ -97,19 +113,21 @@ pub fn of_node(state: &State, node: NodeId) -> impl Iterator<Item = &String> {
     all(state).filter(move |(_, hosts)| hosts.iter().any(serves)).map(|(domain, _)| domain)
 }
 
-/// Keeps a node that has changed hands from serving again when it returns to its first owner.
+/// Returns true if a command has given a node another user or other tags.
+pub(crate) fn has_new_owners(txn: &Transaction) -> bool {
+    let has_changed = |id: &NodeId| {
+        txn.record_before::<Nodes>(id).zip(txn.node(*id)).is_some_and(|(old, new)| old.owner != new.owner)
+    };
+    txn.touched().nodes.iter().any(has_changed)
+}
+
 pub(super) fn reconcile(txn: &mut Transaction) {
-    let has_changed =
-        |id: &NodeId| txn.before().node(*id).zip(txn.node(*id)).is_some_and(|(old, new)| old.owner != new.owner);
-    if txn.tables.funnel_domains.is_empty() || !txn.touched().nodes.iter().any(has_changed) {
+    if txn.tables.funnel_domains.is_empty() || !has_new_owners(txn) {
         return;
     }
     for (domain, hosts) in txn.tables.funnel_domains.clone().iter() {
         let mut hosts = hosts.to_vec();
-        hosts
-            .iter_mut()
-            .filter(|host| txn.node(host.node).is_some() && host.resolve(txn).is_none())
-            .for_each(|host| host.owner = None);
+        hosts.iter_mut().for_each(|host| host.follow_owner(txn));
         txn.put::<FunnelDomains>(domain.clone(), hosts);
     }
 }
@@ -117,10 +135,7 @@ pub(super) fn reconcile(txn: &mut Transaction) {
 pub(crate) fn follow_merge(txn: &mut Transaction, from: UserId, into: UserId) {
     for (domain, hosts) in txn.tables.funnel_domains.clone().iter() {
         let mut hosts = hosts.to_vec();
-        hosts
-            .iter_mut()
-            .filter(|host| host.owner == Some(Owner::User(from)))
-            .for_each(|host| host.owner = Some(Owner::User(into)));
+        hosts.iter_mut().for_each(|host| host.follow_merge(from, into));
         txn.put::<FunnelDomains>(domain.clone(), hosts);
     }
 }

@@ -25,6 +25,7 @@ pub mod absence;
 pub mod access_token;
 mod acme_challenge;
 mod apply;
+pub mod apps;
 mod audit;
 mod bookkeeping;
 mod certificate;

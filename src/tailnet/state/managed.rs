@@ -9,7 +9,7 @@
 
 use crate::apply::Transaction;
 use crate::table::{
-    ApiKeys, DnsRecords, FederatedIdentities, Managed, OauthClients, PreAuthKeys, Services, SettingsTable,
+    ApiKeys, Apps, DnsRecords, FederatedIdentities, Managed, OauthClients, PreAuthKeys, Services, SettingsTable,
     StoredSettings, Table, Users, Webhooks,
 };
 use crate::trash::Deleted;
@@ -23,6 +23,7 @@ use std::fmt::Display;
 #[strum(serialize_all = "kebab-case")]
 pub enum Kind {
     ApiKey,
+    App,
     AuthKey,
     DnsRecord,
     FederatedIdentity,
@@ -100,6 +101,7 @@ pub(crate) fn reconcile(txn: &mut Transaction) -> Result<(), Refused> {
         txn.delete::<Managed>(&Kind::Suspension.key(&id.to_string()));
     }
     follow::<Services>(txn, Kind::Service, |name, _, _| Some(name.to_string()))?;
+    follow::<Apps>(txn, Kind::App, |id, _, _| Some(id.to_string()))?;
     follow::<DnsRecords>(txn, Kind::DnsRecord, |_, record, domain| Some(record_id(record, domain)))?;
     follow::<StoredSettings>(txn, Kind::Setting, |key, _, _| Some(key.clone()))?;
     follow::<Webhooks>(txn, Kind::Webhook, |id, webhook, _| (!webhook.deleted).then(|| id.to_string()))?;
@@ -128,7 +130,7 @@ where
 
 fn record_revocation(txn: &mut Transaction, kind: Kind, id: &str) {
     let key = txn.tables.managed.get(&kind.key(id)).map(|name| kind.revocation_key(name));
-    if let Some(key) = key.filter(|_| kind.is_named_by_entry() || kind == Kind::User) {
+    if let Some(key) = key.filter(|_| kind.is_named_by_entry() || matches!(kind, Kind::App | Kind::User)) {
         txn.put::<Managed>(key, String::new());
     }
 }

@@ -42,6 +42,7 @@ pub enum Done {
     Shares(Vec<u64>),
     /// The ID of a SCIM resource.
     Provisioned(u64),
+    AppToken(crate::apps::tokens::AppToken),
 }
 
 /// The reason a command was rejected. A rejected command changes nothing.

@@ -11,6 +11,7 @@ use crate::index::Indexes;
 use crate::people::PeopleEdit;
 use crate::people::access::AccessEdit;
 use crate::people::assets::AssetId;
+use crate::people::invites::InviteEdit;
 use crate::revision::{Resource, Seen};
 use crate::sharing::ShareEdit;
 use crate::table::{ApiKeyOwners, AuthKeyCreators, Table};
@@ -95,8 +96,11 @@ fn is_new_for_people(command: &Command) -> bool {
         Command::People(edit) | Command::Salted { edit, .. } => {
             matches!(
                 edit,
-                PeopleEdit::Adopt(_) | PeopleEdit::AssignRole { .. } | PeopleEdit::Access(AccessEdit::Grant { .. })
-            )
+                PeopleEdit::Adopt(_)
+                    | PeopleEdit::AssignRole { .. }
+                    | PeopleEdit::Access(AccessEdit::Grant { .. })
+                    | PeopleEdit::SetGuest { .. }
+            ) || matches!(edit, PeopleEdit::Invite(InviteEdit::Create { invites, .. }) if invites.iter().any(|it| it.is_guest))
         }
         Command::EditWebhooks {
             edit: WebhookEdit::Create { subscriptions, .. } | WebhookEdit::Subscribe { subscriptions, .. },

@@ -33,6 +33,8 @@ pub enum Conflict {
     Settings(#[from] setting_rules::Violation),
     #[error(transparent)]
     Upgrade(#[from] crate::upgrade::UpgradeConflict),
+    #[error(transparent)]
+    App(#[from] crate::apps::AppError),
     #[error("this change (log entry {0}) hit a bug and was skipped: report it, and don't repeat it")]
     Skipped(u64),
     #[error("someone else changed {0} in the meantime, so nothing was saved: check the current state, and try again")]
@@ -65,6 +67,10 @@ pub enum Missing {
     Credential(String),
     #[error("no access request has the ID {0}: see \"quorumscale access list\"")]
     AccessRequest(u64),
+    #[error("application {0:?} not found: see \"quorumscale apps list\"")]
+    App(String),
+    #[error("application token {0:?} not found: see \"quorumscale apps tokens list\"")]
+    AppToken(String),
     #[error("the trash has no tailnet {0:?}: see \"quorumscale trash list\"")]
     DeletedTailnet(String),
     #[error("{0:?} is not connected: see \"quorumscale scim list\"")]
@@ -347,6 +353,10 @@ pub enum UserConflict {
     DisabledRecipient(String),
     #[error("{id:?} cannot be selected for {user}: choose from the list of their items")]
     UnknownAsset { id: String, user: String },
+    #[error("{0} is a guest, who can only open applications: to add nodes, ask an admin to make them a member")]
+    Guest(String),
+    #[error("{0} has nodes or a role, which a guest cannot have: remove those first, or keep them a member")]
+    NotOnlyGuest(String),
 }
 
 /// A conflict that concerns hosted tailnets or shares.

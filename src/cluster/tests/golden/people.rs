@@ -15,7 +15,15 @@ pub(super) fn edits(state: &State) -> Vec<PeopleEdit> {
     let (user, name) = state.users().find(|user| !user.is_disabled()).map(|user| (user.id, user.name.clone())).unwrap();
     let (text, hash, duration) = (|| String::from("sample"), SecretHash::of("sample"), Duration::from_secs(60));
     let (created, expires, kind) = (state.clock(), state.clock() + duration, ConsoleSessionKind::Member(user));
-    let invite = NewInvite { id: text(), secret: text(), name, email: String::new(), role: None, resets: false };
+    let invite = NewInvite {
+        id: text(),
+        secret: text(),
+        name,
+        email: String::new(),
+        role: None,
+        resets: false,
+        is_guest: false,
+    };
     let session =
         ConsoleSession { id: text(), hash, kind, role: Role::Auditor, owner: text(), created, expires, issuer: None };
     let methods = vec![

@@ -98,7 +98,7 @@ async fn create(
     ctx: WriteContext,
     ListBody(all): ListBody<Invitee>,
 ) -> Result<Json<Vec<UserInvite>>, OperationError> {
-    let request = |Invitee { role, email }| InviteRequest { name: email.clone(), email, role, reset: false };
+    let request = |Invitee { role, email }| InviteRequest { name: email.clone(), email, role, ..Default::default() };
     let requests: Vec<_> = all.into_iter().map(request).collect();
     Ok(Json(
         invites::create(&options, &principal, ctx, &requests)

@@ -3,7 +3,7 @@
 use super::{Cause, Transaction};
 use crate::ordered::OrdSet;
 use crate::{
-    Done, Refused, State, Time, UserId, absence, audit, confirmation, funnel_domains, joining, outbox, people,
+    Done, Refused, State, Time, UserId, absence, apps, audit, confirmation, funnel_domains, joining, outbox, people,
     policy_names, restoration, retired_relays, setting_references, sharing, table, trash,
 };
 
@@ -39,6 +39,8 @@ impl Features {
         absence::reconcile(txn);
         funnel_domains::check(txn)?;
         funnel_domains::reconcile(txn);
+        apps::edit::reconcile(txn)?;
+        people::guests::check(txn, cause.command)?;
         setting_references::reconcile(txn);
         joining::stale_maps::reconcile(txn, cause.command);
         crate::managed::reconcile(txn)
@@ -83,6 +85,7 @@ impl Features {
         crate::node::ssh_forwarding::rewind(txn);
         outbox::end_delays(txn);
         people::rewind(txn, expiry);
+        apps::tokens::rewind(txn, expiry);
         confirmation::rewind(txn, expiry);
     }
 }

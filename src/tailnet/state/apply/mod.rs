@@ -317,6 +317,7 @@ fn run(txn: &mut Transaction, time: Time, command: &Command) -> Result<Edited, R
         Command::Absence(edit) => return edit.apply(txn),
         Command::RebindName(edit) => return edit.apply(txn),
         Command::Wake(edit) => return edit.apply(txn),
+        Command::App(edit) => return edit.apply(txn),
         Command::Upgrade(edit) => return edit.apply(txn),
         Command::FunnelDomain(edit) => return edit.apply(txn),
         Command::SetAllowLists(lists) => return Ok(lists.apply(txn)),

@@ -358,9 +358,9 @@ impl<'a> Transaction<'a> {
         self.touched.policy = true;
     }
 
-    /// Reports a [`Change::FunnelChanged`] if Funnel is enabled, even if none of its records was written.
+    /// Reports a [`Change::FunnelChanged`] if the ingresses are enabled, even if none of its records was written.
     pub fn touch_funnel(&mut self) {
-        self.touched.funnel |= self.state.is_funnel_enabled();
+        self.touched.funnel |= self.state.is_ingress_enabled();
     }
 
     /// Updates the state hash, and returns the changes and the rows to store.

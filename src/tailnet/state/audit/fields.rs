@@ -1,5 +1,7 @@
 //! The audited fields of each record. They are stored, so existing fields must keep their form, and none may be secret.
 
+use crate::apps::tokens::AppToken;
+use crate::apps::{App, Target, TargetHost};
 use crate::node::posture;
 use crate::people::directory::{Directory, DirectoryGroup, DirectoryUser};
 use crate::{
@@ -91,6 +93,27 @@ pub(crate) fn service(Service { ipv4, ipv6, spec, .. }: &Service) -> Value {
     })
 }
 
+pub(crate) fn app(App { name, spec, .. }: &App) -> Value {
+    let target = |Target { host, port }: &Target| match host {
+        TargetHost::Node(host) => format!("node {}:{port}", host.node),
+        TargetHost::Service { name, .. } => format!("{name}:{port}"),
+        TargetHost::Address(ip) => std::net::SocketAddr::new(*ip, *port).to_string(),
+    };
+    let (targets, tls) = (Vec::from_iter(spec.targets.iter().map(target)), spec.tls.clone().unwrap_or_default());
+    let ca = tls.ca.map(|pem| hex::encode(&crate::SecretHash::of(&pem).0[..8]));
+    json!({
+        "contact": spec.contact, "domain": spec.domain, "healthPath": spec.health_path, "hostHeader": spec.host_header,
+        "https": spec.tls.is_some(), "name": name.label(), "publicPaths": spec.public_paths, "targets": targets,
+        "title": spec.title, "tlsCaHash": ca, "tlsServerName": tls.server_name, "tlsSkipVerify": tls.skip_verify,
+    })
+}
+
+pub(crate) fn app_token(token: &AppToken) -> Value {
+    let fields =
+        json!({"app": token.app.to_string(), "expiry": token.expires.to_string(), "user": token.user.to_string()});
+    json!({format!("application token {}", token.id): fields})
+}
+
 /// Omits the URL's path, which is often a secret.
 pub(crate) fn webhook(webhook: &Webhook) -> Value {
     match webhook.deleted {
@@ -104,7 +127,10 @@ pub(crate) fn creator<K>(_: &K, user: &UserId) -> Value {
 }
 
 pub(crate) fn person(_: &UserId, person: &people::Person) -> Value {
-    json!({"endDate": time(person.end), "needsApproval": person.needs_approval.then_some(true)})
+    json!({
+        "endDate": time(person.end), "guest": person.is_guest.then_some(true),
+        "needsApproval": person.needs_approval.then_some(true),
+    })
 }
 
 pub(crate) fn account(_: &UserId, account: &people::accounts::Account) -> Value {

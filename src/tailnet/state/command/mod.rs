@@ -464,6 +464,7 @@ pub enum Command {
     FunnelDomain(funnel_domains::SetFunnelDomain),
     RebindName(crate::policy_names::Rebind),
     Wake(wake::Wake),
+    App(crate::apps::AppEdit),
     Upgrade(crate::upgrade::UpgradeEdit),
     Absence(absence::AbsenceEdit),
     /// Applies the `oidc.allowed_*` lists to existing users.

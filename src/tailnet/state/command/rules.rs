@@ -5,6 +5,7 @@
 #![deny(clippy::wildcard_enum_match_arm, clippy::match_wildcard_for_single_variants)]
 
 use crate::Urgency::{Deferrable, Revocation, Upkeep};
+use crate::apps::{self, AppEdit};
 use crate::people::PeopleEdit;
 use crate::people::access::AccessEdit;
 use crate::people::accounts::AccountEdit;
@@ -256,6 +257,7 @@ pub(crate) fn of(command: &Command, state: &State) -> Rules {
             Rules { cost: usize::from(state.remembered_outcome(key).is_none()), ..tailnet(Upkeep) }
         }
         RebindName(_) => tailnet(Revocation),
+        App(edit) => of_app(edit, state),
         Upgrade(_) => cluster(Revocation),
         Restoration(crate::restoration::RestorationEdit::Confirm) => cluster(Revocation),
         Restoration(_) | Usage(_) => cluster(Upkeep),
@@ -274,6 +276,19 @@ pub(crate) fn of(command: &Command, state: &State) -> Rules {
         | PermitTakeover { .. }
         | RecordPublicAddresses(_) => tailnet(Upkeep),
         ReportProviders(_) | SetAllowLists(_) => tailnet(Revocation),
+    }
+}
+
+fn of_app(edit: &AppEdit, state: &State) -> Rules {
+    match edit {
+        AppEdit::Put(put) if put.replaces.is_none() => cluster(Deferrable),
+        AppEdit::Put(_) => cluster(Revocation),
+        AppEdit::Delete(_) => cluster(Revocation).removing(true),
+        AppEdit::CreateToken(token) => self_service(Deferrable, Members::Only(vec![token.user])),
+        AppEdit::RevokeToken(id) => {
+            let members = apps::tokens::get(state, id).map_or(Members::All, |token| Members::Only(vec![token.user]));
+            self_service(Revocation, members).removing(true)
+        }
     }
 }
 
@@ -318,6 +333,7 @@ fn of_people(edit: &PeopleEdit, state: &State) -> Rules {
         Access(AccessEdit::SetEndDate { .. })
         | Adopt(_)
         | AssignRole { .. }
+        | SetGuest { .. }
         | Directory(DirectoryEdit::Connect(..) | DirectoryEdit::Provision { .. })
         | RequireApproval(_) => tailnet(Revocation),
     }

@@ -3,11 +3,12 @@
 use super::issuance::Issuance;
 use super::{Person, creators, directory, invites, issuance};
 use crate::apply::Transaction;
+use crate::apps::tokens;
 use crate::credential::{federation, keys, oauth};
 use crate::previous_release;
 use crate::table::{
-    ApiKeys, ConsoleSessions, Directories, FederatedIdentities, Invitations, LogStreamTable, Nodes, OauthClients,
-    PreAuthKeys, Shares, StoredSettings, UserInvites, Webhooks, stored_key,
+    ApiKeys, AppTokens, ConsoleSessions, Directories, FederatedIdentities, Invitations, LogStreamTable, Nodes,
+    OauthClients, PreAuthKeys, Shares, StoredSettings, UserInvites, Webhooks, stored_key,
 };
 use crate::{
     ApiKeyId, AuthKeyId, Done, FederatedIdentity, FederationEdit, NodeId, Outcome, Owner, PreAuthKey, Refused, Role,
@@ -31,6 +32,8 @@ pub enum AssetId {
     OauthClient(String),
     #[strum(to_string = "federated-identity:{0}")]
     FederatedIdentity(String),
+    #[strum(to_string = "app-token:{0}")]
+    AppToken(String),
     #[strum(to_string = "webhook:{0}")]
     Webhook(u64),
     #[strum(to_string = "scim-token:{0}")]
@@ -84,6 +87,9 @@ pub(super) fn select(state: &State, user: Option<&User>, matches: &dyn Fn(&Issua
     }
     for identity in state.federated_identities() {
         add(AssetId::FederatedIdentity(identity.id.clone()), &identity.to_string(), &[identity.creator]);
+    }
+    for token in tokens::all(state).filter(|token| is_valid(Some(token.expires))) {
+        add(AssetId::AppToken(token.id.clone()), tokens::app_label(state, token), &[Some(token.user)]);
     }
     for webhook in state.webhooks() {
         let creator = user.filter(|user| has_created(state, user, webhook));
@@ -199,6 +205,7 @@ impl AssetId {
             Self::ApiKey(id) => stored_key::<ApiKeys>(id),
             Self::OauthClient(id) => stored_key::<OauthClients>(id),
             Self::FederatedIdentity(id) => stored_key::<FederatedIdentities>(id),
+            Self::AppToken(id) => stored_key::<AppTokens>(id),
             Self::Webhook(id) => stored_key::<Webhooks>(id),
             Self::ScimToken(domain) => stored_key::<Directories>(domain),
             Self::Invitation(id) => stored_key::<UserInvites>(id),
@@ -237,6 +244,7 @@ impl AssetId {
             Self::Invitation(id) => edit!(txn.user_invites[id] as UserInvites, |it| it.inviter = creator),
             Self::Share(id) => edit!(txn.shares[id] as Shares, |it| it.terms.sharer = creator),
             Self::ReplicaInvitation(_)
+            | Self::AppToken(_)
             | Self::ShareLink(_)
             | Self::Session(_)
             | Self::LogStream
@@ -255,6 +263,7 @@ impl AssetId {
             Self::FederatedIdentity(id) => return federation::edit(txn, id, &FederationEdit::Delete),
             Self::Webhook(id) => return webhook::apply::delete(txn, *id),
             Self::ScimToken(domain) => edit!(txn.directories[domain] as Directories, |it| it.token = None),
+            Self::AppToken(id) => txn.delete::<AppTokens>(id),
             Self::Invitation(id) => txn.delete::<UserInvites>(id),
             Self::ReplicaInvitation(id) => txn.delete::<Invitations>(id),
             Self::Share(id) => sharing::revoke(txn, *id),

@@ -1,6 +1,6 @@
 //! Single-use invitations to create a built-in account.
 
-use super::{Rewind, accounts, audited, find, has_lost_admin_role, local_user, renaming, suspension};
+use super::{Rewind, accounts, audited, find, guests, has_lost_admin_role, local_user, renaming, suspension};
 use crate::apply::{Edited, Transaction};
 use crate::credential::console;
 use crate::table::{UserInvites, Users};
@@ -35,6 +35,9 @@ pub struct NewInvite {
     pub role: Option<Role>,
     /// Deletes the user's current account.
     pub resets: bool,
+    /// Limits the user to applications.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_guest: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -111,6 +114,9 @@ fn create(txn: &mut Transaction, inviter: Option<UserId>, new: &NewInvite) -> Re
         return Err(UserConflict::HasAccount(name.clone()).into());
     }
     update_user(txn, user, new)?;
+    if new.is_guest {
+        guests::set(txn, user, true)?;
+    }
     revoke_where(txn, |_, invite| invite.user == user);
     if txn.tables.user_invites.len() >= MAX_INVITES {
         return Err(Limit::Invitations(MAX_INVITES).into());

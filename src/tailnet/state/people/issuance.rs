@@ -9,8 +9,8 @@ use super::{Person, admission, assets, chain, directory, edit_person, operators,
 use crate::apply::Transaction;
 use crate::credential::console;
 use crate::table::{
-    ApiKeys, ConsoleSessions, Directories, FederatedIdentities, Invitations, Issuances, LogStreamTable, OauthClients,
-    People, PreAuthKeys, Shares, StoredSettings, Table, UserInvites, Users, Webhooks,
+    ApiKeys, AppTokens, ConsoleSessions, Directories, FederatedIdentities, Invitations, Issuances, LogStreamTable,
+    OauthClients, People, PreAuthKeys, Shares, StoredSettings, Table, UserInvites, Users, Webhooks,
 };
 use crate::{
     Command, Credential, Issuer, Refused, Role, State, Time, User, UserId, WebhookEdit, previous_release,
@@ -94,6 +94,7 @@ fn never<Record>(_: &Record, _: &Record) -> bool {
 credentials! {
     ApiKeys: ApiKey, never;
     PreAuthKeys: AuthKey, never;
+    AppTokens: AppToken, never;
     OauthClients: OauthClient, |old, new| !new.scopes.is_subset(&old.scopes) || !new.tags.is_subset(&old.tags);
     FederatedIdentities: FederatedIdentity, |old, new| {
         old.trust != new.trust

@@ -2,8 +2,8 @@
 
 use super::admission::Exclusion;
 use super::{
-    accounts, addresses, admission, assets, audited, creators, directory, edit_person, find, invites, issuance, person,
-    renaming,
+    accounts, addresses, admission, assets, audited, creators, directory, edit_person, find, guests, invites, issuance,
+    person, renaming,
 };
 use crate::apply::{Edited, Transaction};
 use crate::credential::console;
@@ -136,7 +136,9 @@ pub(super) fn combine(txn: &mut Transaction, source: &User, target: &User, login
     let keeps_name = other.provider_id.is_empty() && !login.provider_id.is_empty() && merged.name == other.name;
 
     txn.put::<Users>(into, User { suspended: false, ..merged });
+    let can_be_guest = guests::can_be_guest(txn, into);
     edit_person(txn, into, |person| {
+        person.is_guest = (person.is_guest || moved.is_guest) && can_be_guest;
         person.requests.extend(moved.requests.into_iter().filter(|request| request.end().is_some()));
         person.end = person.end.into_iter().chain(moved.end).min();
         person.admin_until = person.admin_until.max(moved.admin_until);

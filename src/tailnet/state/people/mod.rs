@@ -20,6 +20,7 @@ pub mod chain;
 pub mod creators;
 pub mod directory;
 pub mod end_date;
+pub(crate) mod guests;
 pub mod identity;
 pub mod invites;
 pub mod issuance;
@@ -33,6 +34,8 @@ pub mod suspension;
 pub mod throttle;
 
 mod merge;
+
+pub use guests::is_guest;
 
 use crate::apply::{Edited, Transaction};
 use crate::index::Indexes;
@@ -74,6 +77,9 @@ pub struct Person {
     /// `oidc.roles` no longer grants the user the admin role, and the leader has not lowered it yet.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_demotion_pending: bool,
+    /// The user can only open applications.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_guest: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, strum::IntoStaticStr)]
@@ -106,6 +112,10 @@ pub enum PeopleEdit {
         user: UserId,
         role: Role,
     },
+    SetGuest {
+        user: UserId,
+        is_guest: bool,
+    },
 }
 
 impl PeopleEdit {
@@ -122,6 +132,7 @@ impl PeopleEdit {
             Self::RevokeChain(key) => return chain::revoke_key(txn, *key),
             Self::Adopt(adoption) => return adoption.apply(txn),
             Self::AssignRole { user, role } => return local_user::assign_role(txn, *user, *role),
+            Self::SetGuest { user, is_guest } => return guests::set(txn, *user, *is_guest),
             Self::CountAttempt(buckets) => throttle::count(txn, buckets)?,
             Self::RequireApproval(true) => txn.put::<UserApproval>((), ()),
             Self::RequireApproval(false) => txn.delete::<UserApproval>(&()),

@@ -69,8 +69,8 @@ impl Offboarding {
         accounts::delete(txn, user.id);
         directory::keep_disabled(txn, user.id);
         edit_person(txn, user.id, |person| {
-            let Person { keeps_name, moves_to, former_record, roles, before_link, .. } = person.clone();
-            *person = Person { keeps_name, moves_to, former_record, roles, before_link, ..Person::default() };
+            let Person { keeps_name, moves_to, former_record, roles, before_link, is_guest, .. } = person.clone();
+            *person = Person { keeps_name, moves_to, former_record, roles, before_link, is_guest, ..Person::default() };
         });
         Ok(Edited::audited(Done::Changes(results.clone()), "user.offboard", people::subject(&user), results.join("; ")))
     }
@@ -105,6 +105,11 @@ impl Offboarding {
                 _ if !txn.has_current_rules() => {}
                 AssetId::Invitation(_) | AssetId::ReplicaInvitation(_) => {
                     results.push(format!("{id} is a link that {} may have kept: create a new one", user.name));
+                    assets.push(asset);
+                    continue;
+                }
+                AssetId::AppToken(_) => {
+                    results.push(format!("{id} is a token that {} may have kept: create a new one", user.name));
                     assets.push(asset);
                     continue;
                 }

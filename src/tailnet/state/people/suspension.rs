@@ -45,11 +45,14 @@ fn leavers<'s>(state: &'s State, id: &AssetId, issuance: &'s Issuance) -> impl I
     match id {
         AssetId::ApiKey(_) => needed = Role::Auditor,
         // A member can create such a key too.
-        AssetId::AuthKey(key) => owner = state.pre_auth_key(*key).filter(|it| !it.preapproved).map(|it| &it.owner),
+        AssetId::AuthKey(key) => {
+            owner = state.pre_auth_key(*key).filter(|it| !it.preapproved).map(|it| it.owner.clone())
+        }
+        AssetId::AppToken(id) => owner = crate::apps::tokens::get(state, id).map(|token| Owner::User(token.user)),
         _ => {}
     }
     issuance.people.iter().copied().filter(move |user| {
-        let needed = if owner == Some(&Owner::User(*user)) { Role::Member } else { needed };
+        let needed = if owner == Some(Owner::User(*user)) { Role::Member } else { needed };
         issuance.role_allowed_by(state, *user) < Some(needed)
     })
 }
@@ -147,7 +150,9 @@ pub(super) fn after_reset(txn: &mut Transaction, user: &User) -> Result<(), Refu
             AssetId::AuthKey(key) if txn.pre_auth_key(key).is_some_and(|it| it.owner == Owner::User(user.id)) => {
                 _ = id.revoke(txn)?
             }
-            AssetId::ApiKey(_) | AssetId::Invitation(_) | AssetId::ReplicaInvitation(_) => _ = id.revoke(txn)?,
+            AssetId::ApiKey(_) | AssetId::AppToken(_) | AssetId::Invitation(_) | AssetId::ReplicaInvitation(_) => {
+                _ = id.revoke(txn)?
+            }
             _ => issuance::edit(txn, &id, |issuance| issuance.is_exposed = true),
         }
     }
@@ -230,7 +235,7 @@ pub(super) fn excused(state: &State, id: &AssetId) -> BTreeSet<UserId> {
 }
 
 /// Returns a user's role before this command and now, where they have access.
-pub(super) fn rights(txn: &Transaction, id: UserId) -> (Option<Role>, Option<Role>) {
+pub(crate) fn rights(txn: &Transaction, id: UserId) -> (Option<Role>, Option<Role>) {
     let role = |user: &User| (!user.is_disabled()).then_some(user.access.role);
     (txn.record_before::<Users>(&id).and_then(|it| role(&it)), txn.user(id).and_then(|it| role(it)))
 }

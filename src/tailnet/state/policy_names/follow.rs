@@ -3,8 +3,9 @@
 use super::scan::Names;
 use super::{Binding, Match, Target, bare, bound_user, former_names, in_policy, labels, target, user_key, version_of};
 use crate::apply::{Rank, Transaction};
+use crate::apps::{self, App};
 use crate::people::admission;
-use crate::table::{Nodes, PolicyNames, PolicyTable, Services, Users};
+use crate::table::{Apps, Nodes, PolicyNames, PolicyTable, Services, Users};
 use crate::trash::{self, Deleted};
 use crate::{Service, ServiceName, State, Time, User, UserId};
 use std::collections::{BTreeMap, BTreeSet};
@@ -20,8 +21,10 @@ pub(crate) fn reconcile(txn: &mut Transaction) {
     let replaced = txn.touched().policy.then(|| txn.record_before::<PolicyTable>(&()).map_or(0, |it| it.version));
     if let Some(replaced) = replaced.filter(|version| *version != txn.policy_version()) {
         follow_policy(txn, replaced);
-        return bind_existing(txn);
+        bind_existing(txn);
+        return follow_apps(txn);
     }
+    follow_apps(txn);
     let services: Vec<_> = txn.written_keys::<Services>().filter_map(|name| txn.service(&name).cloned()).collect();
     services.iter().for_each(|service| bind_service(txn, service));
     if !in_policy(txn).addresses.is_empty() {
@@ -45,7 +48,7 @@ pub(crate) fn convert(txn: &mut Transaction) {
                     set(txn, key, Some(Target::User(deleted.user.id)));
                 }
             }
-            Deleted::Node(_) => {}
+            Deleted::Node(_) | Deleted::App(_) => {}
         }
     }
     convert_history(txn);
@@ -58,7 +61,7 @@ fn convert_history(txn: &mut Transaction) {
         match &item.content {
             Deleted::User(deleted) => deleted_users.push(User::clone(&deleted.user)),
             Deleted::Service(service, _) => services.push(Service::clone(service)),
-            Deleted::Node(_) => {}
+            Deleted::Node(_) | Deleted::App(_) => {}
         }
     }
     // Later entries replace earlier ones, so a live holder takes precedence over the most recently deleted one.
@@ -146,6 +149,7 @@ fn bind_existing(txn: &mut Transaction) {
     bind_users(txn, &keys);
     let services: Vec<_> = in_policy(txn).services.iter().filter_map(|name| txn.service(name).cloned()).collect();
     services.iter().for_each(|service| bind_service(txn, service));
+    apps::all(txn).cloned().collect::<Vec<_>>().iter().for_each(|app| bind_app(txn, app));
     let is_assigned = |address: &IpAddr| txn.node_by_ip(*address).is_some() || txn.service_by_ip(*address).is_some();
     let addresses: Vec<_> = in_policy(txn).addresses.iter().copied().filter(is_assigned).collect();
     addresses.into_iter().for_each(|address| bind_address(txn, address));
@@ -156,6 +160,29 @@ fn bind_service(txn: &mut Transaction, service: &Service) {
         set(txn, service.name.to_string(), Some(Target::service(service)));
     }
     service.addresses().for_each(|address| bind_address(txn, address));
+}
+
+fn bind_app(txn: &mut Transaction, app: &App) {
+    if in_policy(txn).apps.contains(&app.name) && target(txn, app.name.as_str()).is_none() {
+        set(txn, app.name.to_string(), Some(Target::App(app.id)));
+    }
+}
+
+/// Binds the written applications. One that is created together with its grants takes over the name of a deleted one,
+/// which keeps it in the earlier versions of the policy.
+fn follow_apps(txn: &mut Transaction) {
+    for app in txn.written_keys::<Apps>().filter_map(|id| apps::get(txn, id).cloned()).collect::<Vec<_>>() {
+        let takes_over = txn.touched().policy && txn.record_before::<Apps>(&app.id).is_none();
+        let binding = txn.tables.policy_names.get(app.name.as_str()).map(|binding| Binding::clone(binding));
+        if let Some(Binding { current: Some(former), mut earlier }) = binding
+            && takes_over
+            && former != Target::App(app.id)
+        {
+            earlier.push((txn.record_before::<PolicyTable>(&()).map_or(0, |policy| policy.version), former));
+            store(txn, app.name.to_string(), Binding { current: None, earlier });
+        }
+        bind_app(txn, &app);
+    }
 }
 
 fn bind_address(txn: &mut Transaction, address: IpAddr) {

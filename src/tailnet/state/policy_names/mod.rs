@@ -1,4 +1,5 @@
-//! Binds each name in the policy to the first user or service that it matches, so that a namesake gets none of its rules.
+//! Binds each name in the policy to the first user, service or application that it matches, so that a namesake gets none
+//! of its rules.
 //!
 //! A binding follows renames and merges, and outlasts a deletion, so a restore from the trash needs nothing. It ends
 //! when an admin rebinds the name or removes it from the policy. It is then kept for as long as the policy's history,
@@ -18,6 +19,7 @@ mod scan;
 
 pub use namesakes::{Namesake, Rebind, holder_of, namesake, namesakes};
 
+use crate::apps::App;
 use crate::index::Indexes;
 use crate::ordered::OrdSet;
 use crate::table::{PolicyNames, Table};
@@ -27,7 +29,8 @@ use std::borrow::Cow;
 use std::net::IpAddr;
 use std::sync::{Arc, OnceLock};
 
-/// The meanings of one name. The row's key is the result of [`user_key`], a service's name or an address.
+/// The meanings of one name. The row's key is the result of [`user_key`], an address, or the name
+/// of a service or an application.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Binding {
     /// `None` if the active policy doesn't have the name, or it has not matched since it was added.
@@ -47,6 +50,7 @@ enum Target {
         created: Time,
     },
     Address,
+    App(u64),
 }
 
 impl Target {
@@ -169,6 +173,11 @@ pub fn of_service(state: &State, service: &Service) -> Vec<ServiceName> {
 /// Returns the current or last name of the service that a name is bound to.
 pub fn bound_service<'s>(state: &'s State, name: &str) -> Option<&'s ServiceName> {
     if let Target::Service { name, .. } = target(state, name)? { Some(name) } else { None }
+}
+
+/// Returns false if the policy's rules for an application's name belong to a deleted application.
+pub fn means_app(state: &State, app: &App) -> bool {
+    target(state, app.name.as_str()).is_none_or(|target| *target == Target::App(app.id))
 }
 
 /// Returns true if the policy has rules for whichever node or service had this address.

@@ -3,6 +3,7 @@
 use super::follow::{best_match, set};
 use super::{Target, bare, foreign_names, target, user_key};
 use crate::apply::{Edited, Transaction};
+use crate::apps::{self, AppName};
 use crate::{Done, Missing, Refused, State, UserId};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,7 +17,7 @@ pub struct Namesake {
     pub bound_to: String,
     /// Describes the namesake.
     pub holder: String,
-    /// `None` for a service.
+    /// `None` for a service or an application.
     pub user: Option<UserId>,
 }
 
@@ -39,7 +40,8 @@ pub fn namesakes(state: &State) -> Vec<Namesake> {
         describe(state, user_key(name), &Target::User(best_match(name, users)?.id))
     });
     let of_services = state.services().filter_map(|it| describe(state, it.name.to_string(), &Target::service(it)));
-    let all: BTreeMap<_, _> = of_users.chain(of_services).map(|it| (it.name.clone(), it)).collect();
+    let of_apps = apps::all(state).filter_map(|app| describe(state, app.name.to_string(), &Target::App(app.id)));
+    let all: BTreeMap<_, _> = of_users.chain(of_services).chain(of_apps).map(|it| (it.name.clone(), it)).collect();
     all.into_values().collect()
 }
 
@@ -56,6 +58,9 @@ pub fn holder_of(state: &State, name: &str) -> Option<UserId> {
 
 /// Returns a name's key, and the user or service that it would match without a binding.
 fn holder(state: &State, name: &str) -> Option<(String, Target)> {
+    if name.starts_with(AppName::PREFIX) && !name.contains('@') {
+        return Some((name.into(), Target::App(apps::by_name(state, name)?.id)));
+    }
     match state.service(name) {
         Some(service) => Some((name.into(), Target::service(service))),
         None => {
@@ -80,6 +85,10 @@ fn label(state: &State, target: &Target) -> String {
             format!("the service {name}")
         }
         Target::Service { .. } | Target::Address => "a deleted service".into(),
+        Target::App(id) => match apps::get(state, *id) {
+            Some(app) => format!("the application {}", app.name.label()),
+            None => "a deleted application".into(),
+        },
     }
 }
 

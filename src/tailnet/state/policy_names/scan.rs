@@ -3,6 +3,7 @@
 
 use super::{bare, user_key};
 use crate::ServiceName;
+use crate::apps::AppName;
 use ipnet::IpNet;
 use jsonc_parser::Scanner;
 use jsonc_parser::tokens::Token;
@@ -14,6 +15,7 @@ pub(super) struct Names {
     /// The spellings of each user name, without a trailing `@`, by key.
     pub users: BTreeMap<String, BTreeSet<String>>,
     pub services: BTreeSet<ServiceName>,
+    pub apps: BTreeSet<AppName>,
     /// Single addresses. A range is meant for whichever nodes are in it.
     pub addresses: BTreeSet<IpAddr>,
 }
@@ -39,6 +41,7 @@ impl Names {
     pub fn contains(&self, key: &str) -> bool {
         self.users.contains_key(key)
             || self.services.contains(key)
+            || self.apps.contains(key)
             || key.parse().is_ok_and(|address: IpAddr| self.addresses.contains(&address))
     }
 
@@ -58,6 +61,8 @@ impl Names {
             self.users.entry(user_key(bare(text))).or_default().insert(bare(text).into());
         } else if text.starts_with(ServiceName::PREFIX) {
             self.services.extend(text.parse::<ServiceName>().ok());
+        } else if text.starts_with(AppName::PREFIX) {
+            self.apps.extend(text.parse::<AppName>().ok());
         } else {
             let single = || text.parse::<IpNet>().ok().filter(|net| net.prefix_len() == net.max_prefix_len());
             self.addresses.extend(text.parse::<IpAddr>().ok().or_else(|| single().map(|net| net.addr())));

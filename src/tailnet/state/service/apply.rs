@@ -82,6 +82,7 @@ fn put(
     }
     if let Some(old) = old.filter(|_| is_rename) {
         policy_names::follow::follow_service(txn, &old, &service);
+        crate::apps::edit::follow_service(txn, &old, &service);
         let mut approvals = service::approvals::approvals_of(txn, name);
         approvals.retain(|_, approval| *approval != HostApproval::Auto);
         trash::decisions::follow_service(txn, name, Some(new_name));

@@ -30,9 +30,9 @@ use super::{
     WebhookQueues, Webhooks, Withdrawals,
 };
 use super::{AllowListTable, Confirmations, CopyStatusTable, GenerationTable, UpgradeTable};
-use super::{LoginNames, Managed, PolicyNames, SuppliedKeys};
+use super::{AppTokens, Apps, LoginNames, Managed, PolicyNames, SuppliedKeys};
 use crate::{
-    ApiKeyId, AuditTarget as Target, AuthKeyId, ConsoleSessionKind, NodeId, Owner, UserId, audit, funnel_domains,
+    ApiKeyId, AuditTarget as Target, AuthKeyId, ConsoleSessionKind, NodeId, Owner, UserId, apps, audit, funnel_domains,
     people, policy_names, setting_references, sharing, trash,
 };
 use serde_json::json;
@@ -240,6 +240,14 @@ declare! {
     ];
     ServiceRoutings: Counted, Adjusted, unaudited(), [part_of(Parent::Service, Handled)];
     Advertisements: Counted, Portable, unaudited(), [of_node(Handled, Lost, Kept)];
+
+    // Applications
+    Apps: Counted, Local, audited(apps::edit::audit_target, |_, it| audit::fields::app(it)), [
+        on_merge(apps::edit::follow_merge),
+    ];
+    AppTokens: Counted, Local, audited(|_| Target::Tailnet, |_, it| audit::fields::app_token(it)), [
+        names_user(Handled, |it| Some(&mut it.user)),
+    ];
 
     // Tailnet lock
     LockConsentTable: Counted, Portable, audited(|()| Target::Tailnet, audit::fields::lock_consent), [

@@ -320,6 +320,8 @@ tables! {
     150 UpgradeTable upgrade: Single<(), crate::upgrade::Upgrade>, index::none, write_set::none;
     160 Managed managed: ByKey<String, String>, index::none, write_set::none;
     170 SuppliedKeys supplied_keys: ByKey<String, bool>, index::none, write_set::none;
+    180 Apps apps: ByKey<u64, crate::apps::App>, index::none, write_set::funnel;
+    181 AppTokens app_tokens: ByKey<String, crate::apps::tokens::AppToken>, index::none, write_set::none;
 }
 
 pub(crate) fn row<T: Table>(key: impl Borrow<T::Key>, record: &T::Record) -> Row {

@@ -167,6 +167,7 @@ fn check_domain(root: &State, id: TailnetId, domain: &str) -> Result<(), Refused
         return Err(Claim::Domain(domain.into()).conflict());
     }
     funnel_domains::all(root).try_for_each(|(name, _)| funnel_domains::check_outside(name, domain))?;
+    crate::apps::all(root).try_for_each(|app| crate::apps::edit::check_outside(app, domain))?;
     match root.server_names().into_iter().find(|host| !id.is_default() && host.within(domain).is_some()) {
         Some(host) => Err(TailnetConflict::ContainsServer { domain: domain.into(), host: host.clone() }.into()),
         None => Ok(()),

@@ -2,6 +2,7 @@
 
 use super::{Deleted, DeletedNode, DeletedUser, ItemKey, TrashItem, TrashLimits, decisions, items, set_limits};
 use crate::apply::{Edited, Transaction};
+use crate::apps::{self, App};
 use crate::credential::keys;
 use crate::node::fixed_addresses;
 use crate::table::declaration::Parent;
@@ -23,7 +24,7 @@ use std::sync::Arc;
 const MAX_LISTED: usize = 10;
 
 /// A change to the trash. A target is a deletion's ID, a name, `node:ID`, `node:NAME`, `user:ID`, `user:NAME`,
-/// `tailnet:ID` or `tailnet:NAME`. A user includes the nodes that were deleted with them.
+/// `app:NAME`, `tailnet:ID` or `tailnet:NAME`. A user includes the nodes that were deleted with them.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum TrashEdit {
     /// Restores the latest item for each target, or nothing if any of them has a conflict.
@@ -161,6 +162,10 @@ fn restore_item(txn: &mut Transaction, TrashItem { content, deleted: time, .. }:
     match content {
         Deleted::User(deleted) => restore_user(txn, deleted, *time),
         Deleted::Node(deleted) => restore_node(txn, deleted),
+        Deleted::App(app) => {
+            let app = App { version: txn.serial(), ..App::clone(app) };
+            apps::edit::store(txn, app)
+        }
         Deleted::Service(service, approvals) => {
             if txn.service_count() >= MAX_SERVICES {
                 return Err(ServiceConflict::TooMany.into());

@@ -1,4 +1,4 @@
-//! Deleted nodes, users and services that an admin can still restore.
+//! Deleted nodes, users, services and applications that an admin can still restore.
 //!
 //! A deletion removes the records as it always has, so nothing else has to know about the trash. `retention` keeps
 //! copies of them, and `edit` restores or purges those.
@@ -52,6 +52,7 @@ pub enum Deleted {
     User(Box<DeletedUser>),
     Node(Box<DeletedNode>),
     Service(Service, Vec<(NodeId, HostApproval)>),
+    App(Box<crate::apps::App>),
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -99,6 +100,7 @@ impl Deleted {
             Self::User(_) => "user",
             Self::Node(_) => "node",
             Self::Service(..) => "service",
+            Self::App(_) => "app",
         }
     }
 
@@ -107,6 +109,7 @@ impl Deleted {
             Self::User(deleted) => &deleted.user.name,
             Self::Node(deleted) => &deleted.node.given_name,
             Self::Service(service, _) => service.name.as_str(),
+            Self::App(app) => app.name.label(),
         }
     }
 
@@ -116,12 +119,13 @@ impl Deleted {
             Self::User(deleted) => format!("user:{}", deleted.user.id),
             Self::Node(deleted) => format!("node:{}", deleted.node.id),
             Self::Service(service, _) => service.name.to_string(),
+            Self::App(app) => app.name.to_string(),
         }
     }
 
     pub fn addresses(&self) -> Vec<IpAddr> {
         match self {
-            Self::User(_) => Vec::new(),
+            Self::User(_) | Self::App(_) => Vec::new(),
             Self::Node(deleted) => deleted.node.addresses().collect(),
             Self::Service(service, _) => service.addresses().collect(),
         }

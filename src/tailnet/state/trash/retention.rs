@@ -4,7 +4,7 @@ use super::{Deleted, DeletedNode, DeletedUser, ItemKey, TrashItem, TrashLimits, 
 use crate::apply::{Cause, Transaction};
 use crate::people::Person;
 use crate::table::declaration::Parent;
-use crate::table::{Nodes, People, Table, TaggedNodeCreators, TrashItems, Users, lifecycle, stored_value};
+use crate::table::{Apps, Nodes, People, Table, TaggedNodeCreators, TrashItems, Users, lifecycle, stored_value};
 use crate::{
     Command, Node, Service, ServiceEdit, ServiceName, State, Time, User, UserId, audit, people, service, table,
 };
@@ -68,7 +68,9 @@ fn deleted_by(txn: &Transaction, command: Option<&Command>) -> Vec<Deleted> {
         }
         _ => None,
     };
-    users.chain(nodes.map(|node| copy_node(txn, &node))).chain(service).collect()
+    let apps = txn.written_keys::<Apps>().filter(|id| crate::apps::get(txn, *id).is_none());
+    let apps = apps.filter_map(|id| txn.record_before::<Apps>(&id)).map(|app| Deleted::App(Box::new((*app).clone())));
+    users.chain(nodes.map(|node| copy_node(txn, &node))).chain(service).chain(apps).collect()
 }
 
 fn copy_user(txn: &Transaction, user: &User) -> Deleted {

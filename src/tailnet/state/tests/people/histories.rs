@@ -207,6 +207,7 @@ impl Company {
             email: String::new(),
             role: None,
             resets: false,
+            is_guest: false,
         }];
         let invite = PeopleEdit::Invite(InviteEdit::Create { inviter: None, invites });
         world.run_as(through(Some(derived)), Command::People(invite)).unwrap();
@@ -268,8 +269,15 @@ impl Company {
     fn set_password(&mut self, who: usize, user: UserId) {
         let (id, world) = (self.unique("password"), &mut self.world);
         let name = world.state.user(user).unwrap().name.clone();
-        let invite =
-            NewInvite { id: id.clone(), secret: id.clone(), name, email: String::new(), role: None, resets: true };
+        let invite = NewInvite {
+            id: id.clone(),
+            secret: id.clone(),
+            name,
+            email: String::new(),
+            role: None,
+            resets: true,
+            is_guest: false,
+        };
         edit(world, PeopleEdit::Invite(InviteEdit::Create { inviter: None, invites: vec![invite] })).unwrap();
         let methods = vec![MethodChange::SetPassword(id.clone())];
         let create = AccountEdit::Create { invite: id.clone(), methods, session: session(world, user, &id) };

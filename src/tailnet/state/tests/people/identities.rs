@@ -355,7 +355,8 @@ fn invitation_replaces_an_address_only_on_purpose() {
     let mut world = World::new();
     let invite = |world: &mut World, name: &str, email: &str| {
         let (id, name, email) = (email.into(), name.into(), email.into());
-        let invites = vec![NewInvite { id, secret: String::new(), name, email, role: None, resets: false }];
+        let invites =
+            vec![NewInvite { id, secret: String::new(), name, email, role: None, resets: false, is_guest: false }];
         edit(world, PeopleEdit::Invite(InviteEdit::Create { inviter: None, invites }))
     };
     invite(&mut world, "sam", "smiht@example.com").unwrap();

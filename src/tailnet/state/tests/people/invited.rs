@@ -6,7 +6,8 @@ const CAROL: &str = "carol@example.com";
 
 fn invite_as(world: &mut World, name: &str, email: &str, role: Option<Role>) -> UserId {
     let (id, secret) = (name.to_owned(), String::new());
-    let invites = vec![NewInvite { id, secret, name: name.into(), email: email.into(), role, resets: false }];
+    let invites =
+        vec![NewInvite { id, secret, name: name.into(), email: email.into(), role, resets: false, is_guest: false }];
     edit(world, PeopleEdit::Invite(InviteEdit::Create { inviter: None, invites })).unwrap();
     invites::get(&world.state, name, world.now).unwrap().user
 }

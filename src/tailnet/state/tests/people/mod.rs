@@ -36,7 +36,7 @@ fn assert_refused(outcome: Outcome, reason: &str) {
 /// Creates an invitation whose ID is `name`.
 fn invite(world: &mut World, inviter: Option<UserId>, name: &str) -> Outcome {
     let (id, secret, email) = (name.to_owned(), String::new(), String::new());
-    let invites = vec![NewInvite { id, secret, name: name.into(), email, role: None, resets: false }];
+    let invites = vec![NewInvite { id, secret, name: name.into(), email, role: None, resets: false, is_guest: false }];
     edit(world, PeopleEdit::Invite(InviteEdit::Create { inviter, invites }))
 }
 

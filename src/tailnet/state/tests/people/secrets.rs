@@ -38,7 +38,7 @@ fn working(world: &World, clients: &[String; 2]) -> [bool; 4] {
 
 pub(super) fn reset(world: &mut World, name: &str) {
     let (id, secret, email) = ("reset".to_owned(), String::new(), String::new());
-    let invites = vec![NewInvite { id, secret, name: name.into(), email, role: None, resets: true }];
+    let invites = vec![NewInvite { id, secret, name: name.into(), email, role: None, resets: true, is_guest: false }];
     edit(world, PeopleEdit::Invite(InviteEdit::Create { inviter: None, invites })).unwrap();
 }
 
