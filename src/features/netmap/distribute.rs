@@ -341,7 +341,7 @@ impl<'a> FanOut<'a> {
         changes.tailnet_lock &= tailnet_lock::head(&before.view) != tailnet_lock::head(&after.view);
         let services = ServiceAudience::new(&changes.services, &before.view, &after.view, after.policy.clone());
         let check_all = changes.dns || changes.funnel || changes.tailnet_lock;
-        let funnel = FunnelAudience::new(&changes.nodes, check_all, &before, after);
+        let funnel = FunnelAudience::new(&changes.nodes, check_all, !changes.services.is_empty(), &before, after);
         let affects_some =
             !changes.nodes.is_empty() || !services.is_empty() || !Arc::ptr_eq(&before.policy, &after.policy);
         if !affects_some && funnel.is_none() && !changes.affects_all_clients() {

@@ -1,8 +1,9 @@
-//! Finds the streams that a change affects because of Funnel. The policy's diff does not cover ingress nodes.
+//! Finds the streams that a change affects because of Funnel or an application. The policy's diff does not cover
+//! ingress nodes.
 
 use super::distribute::Distributed;
 use super::mailbox::{PendingChanges, RECORD};
-use quorumscale_state::{NodeChange, NodeId};
+use quorumscale_state::{NodeChange, NodeId, State, apps};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -13,7 +14,7 @@ pub(super) struct FunnelAudience {
     to_ingresses: PeerUpdates,
     /// The changed ingresses, for the publishers.
     to_publishers: PeerUpdates,
-    /// The nodes that started or stopped being public.
+    /// The nodes that started or stopped being public, or whose ports or routes for applications changed.
     flipped: BTreeSet<NodeId>,
     /// Whether the ingresses' ports changed. They are in the attributes of every node that may use Funnel.
     ports_changed: bool,
@@ -37,11 +38,12 @@ impl FunnelAudience {
     pub fn new(
         nodes: &BTreeMap<NodeId, (NodeChange, u64)>,
         check_all: bool,
+        has_service_changes: bool,
         before: &Distributed,
         after: &Distributed,
     ) -> Option<Self> {
         let (old, new) = (&*before.view, &*after.view);
-        if !old.is_funnel_enabled() && !new.is_funnel_enabled() {
+        if !old.is_ingress_enabled() && !new.is_ingress_enabled() {
             return None;
         }
         let change = |id: NodeId| nodes.get(&id).map(|(change, _)| (id, *change));
@@ -53,12 +55,25 @@ impl FunnelAudience {
                 _ => _ = flipped.insert(id),
             }
         }
+        if apps::exist(old) || apps::exist(new) {
+            publishers.extend(nodes.keys().filter(|id| serves_app(new, **id)).filter_map(|id| change(*id)));
+            let may_move = |(id, (change, _)): (&NodeId, &(NodeChange, u64))| {
+                [old, new].into_iter().any(|state| may_move_targets(state, *id, *change))
+            };
+            if check_all || has_service_changes || nodes.iter().any(may_move) {
+                flipped.extend(changed_targets(old, new));
+            }
+        }
+        let targets = std::iter::once_with(|| apps::target_nodes(new)).flatten();
         publishers.extend(flipped.iter().map(|id| (*id, RECORD)));
         let ingresses: BTreeSet<NodeId> = old.ingress_nodes().chain(new.ingress_nodes()).map(|node| node.id).collect();
         let changed_ingresses = ingresses.iter().copied().filter_map(change).collect();
         let audience = Self {
             to_ingresses: PeerUpdates::new(publishers, ingresses.into_iter()),
-            to_publishers: PeerUpdates::new(changed_ingresses, after.policy.published(new).map(|node| node.id)),
+            to_publishers: PeerUpdates::new(
+                changed_ingresses,
+                after.policy.published(new).map(|node| node.id).chain(targets),
+            ),
             flipped,
             ports_changed: old.funnel_ports() != new.funnel_ports() && after.policy.grants_funnel(),
         };
@@ -89,6 +104,32 @@ impl FunnelAudience {
 
 fn publishes(Distributed { view, policy }: &Distributed, id: NodeId) -> bool {
     view.node(id).is_some_and(|node| policy.publishes(view, node))
+}
+
+fn serves_app(state: &State, id: NodeId) -> bool {
+    state.node(id).is_some_and(|node| !apps::open_ports(state, node).is_empty())
+}
+
+/// Returns true if a change to a node can affect where the ingresses reach any target.
+fn may_move_targets(state: &State, id: NodeId, change: NodeChange) -> bool {
+    state.node(id).is_some_and(|node| {
+        // The host of a service depends on when the ingress came online.
+        node.ingress && change.online
+            || (change.record || change.key) && (!node.approved_routes.is_empty() || serves_app(state, id))
+    })
+}
+
+/// Returns the nodes whose open ports differ, or through which an ingress reaches other addresses.
+fn changed_targets(old: &State, new: &State) -> BTreeSet<NodeId> {
+    let describe = |state: &State, id: NodeId| {
+        let node = state.node(id)?;
+        let routes: Vec<_> = new.ingress_nodes().map(|ingress| apps::routes_through(state, ingress.id, node)).collect();
+        Some((apps::open_ports(state, node), routes))
+    };
+    let mut nodes = apps::target_nodes(old);
+    nodes.extend(apps::target_nodes(new));
+    nodes.retain(|id| describe(old, *id) != describe(new, *id));
+    nodes
 }
 
 /// Returns the nodes with a Funnel that changed, or whose permission may have changed.

@@ -142,6 +142,8 @@ pub(super) enum InvalidAlias {
     Service(String),
     #[error(transparent)]
     ServiceName(ServiceError),
+    #[error("{0:?} cannot be used here: applications are only allowed as destinations in grants and tests")]
+    App(String),
     #[error("{0:?} cannot be used here: postures are only allowed in \"srcPosture\"")]
     Posture(String),
     #[error("{0:?} is not a user, group, tag, host or address")]
@@ -217,6 +219,7 @@ impl Names {
             "ipset" if self.ipsets.contains_key(text) => Err(AliasError::Invalid(InvalidAlias::Ipset(text.into()))),
             "ipset" => Err(AliasError::NotFound(NameKind::Ipset)),
             "svc" => Err(AliasError::Invalid(InvalidAlias::Service(text.into()))),
+            "app" if rest.starts_with(char::is_alphabetic) => Err(AliasError::Invalid(InvalidAlias::App(text.into()))),
             "posture" => Err(AliasError::Invalid(InvalidAlias::Posture(text.into()))),
             _ => Err(AliasError::Invalid(InvalidAlias::UnknownPrefix(text.into()))),
         }

@@ -8,7 +8,7 @@ use super::tailnet::{PolicyUser, Tailnet};
 use super::user_index::UserIndex;
 use super::{Budget, Policy, PolicyError, parse};
 use quorumscale_state::policy_names::{self, Namesake};
-use quorumscale_state::{Replica, State};
+use quorumscale_state::{Replica, State, apps};
 use quorumscale_util::hujson;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -93,11 +93,12 @@ impl Policy {
             let unknown = check_users(document, state, budget)?;
             warn_about_users(document, state, unknown);
             warn_about_services(document, state);
+            warn_about_apps(document, state);
             warn_about_namesakes(document, state);
             check_rules_remain(policy, document, state);
             super::recording::warn_about_recorders(document, state);
             if policy.has_tests() && document.error_count() == 0 {
-                policy.run_tests(&Tailnet::of(state, policy), budget, document)?;
+                policy.run_tests(&Tailnet::of(state, policy), state, budget, document)?;
             }
             Ok(())
         })
@@ -214,6 +215,19 @@ fn warn_about_services(document: &Document, state: &State) {
     }
 }
 
+/// Warns about unknown applications. They are not errors, because a policy may name one before it is created.
+fn warn_about_apps(document: &Document, state: &State) {
+    let (findings, mut seen) = (&mut *document.findings.borrow_mut(), BTreeSet::new());
+    for (offset, reference) in &findings.references {
+        let Reference::App(name) = reference else { continue };
+        let name = name.as_str();
+        if seen.insert(name) && apps::by_name(state, name).is_none() {
+            let hint = document.suggest(name, apps::all(state).map(|app| app.name.as_str()));
+            findings.warnings.add(*offset, Some(name), format_args!("application {name:?} does not exist{hint}"));
+        }
+    }
+}
+
 /// Describes a namesake, and the command that would give it the rules.
 pub fn namesake_warning(namesake: &Namesake) -> String {
     format!("{namesake}; if they should, rebind the name (see \"quorumscale policy namesakes\")")
@@ -226,6 +240,7 @@ fn warn_about_namesakes(document: &Document, state: &State) {
         let name = match reference {
             Reference::User(token) => token.as_str(),
             Reference::Service(name) => name.as_str(),
+            Reference::App(name) => name.as_str(),
             _ => continue,
         };
         if !seen.insert(name) {

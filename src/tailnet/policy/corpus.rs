@@ -126,7 +126,8 @@ fn evaluate(policy: &str, tailnet: &Tailnet, domains: &BTreeSet<String>) -> Resu
         if document.error_count() > 0 {
             return Ok(());
         }
-        policy.run_tests(tailnet, &Budget::of(&quorumscale_state::State::default()), document)
+        let state = quorumscale_state::State::default();
+        policy.run_tests(tailnet, &state, &Budget::of(&state), document)
     });
     Ok(PolicyView::new(Arc::new(diagnosis.policy?), tailnet.clone()))
 }

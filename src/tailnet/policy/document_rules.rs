@@ -39,6 +39,9 @@ pub(super) struct Rule {
     pub via: Arc<[Tag]>,
     /// If not empty, the source must meet one of these postures.
     pub postures: Postures,
+    /// The applications that `visitors` may open. Such a grant has no other sources or destinations.
+    pub apps: Vec<quorumscale_state::apps::AppName>,
+    pub visitors: Vec<Alias>,
 }
 
 /// The destinations that a rule allows for one protocol.

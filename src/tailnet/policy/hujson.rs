@@ -66,6 +66,7 @@ pub(super) enum Reference {
     Region(u32),
     Recorders(super::recording::Recording),
     Service(quorumscale_state::ServiceName),
+    App(quorumscale_state::apps::AppName),
     /// A field that the previous release rejects.
     NewField(&'static str),
 }

@@ -14,8 +14,8 @@
 //! | Answer queries about a node ([`PolicyView`]) | `view`, `peer_visibility`, `peer_access`, `auto_approvers` |
 //! | Follow the state, and find the nodes that a change affects | `compiled_policies`, `diff` |
 //!
-//! `users`, `ipset`, `posture`, `attr_config`, `ssh`, `recording`, `funnel`, `app_connectors` and `network_options` hold
-//! individual language features. [`sharing`] evaluates the access between tailnets.
+//! `users`, `ipset`, `posture`, `attr_config`, `ssh`, `recording`, `funnel`, `apps`, `app_connectors` and
+//! `network_options` hold individual language features. [`sharing`] evaluates the access between tailnets.
 //!
 //! Three tools use the same steps: `policy_tests` runs a policy's own tests, [`comparison`] reports who gains and loses
 //! access under a new policy, and [`explain`] finds the rule behind a decision. The test-only `reference/` evaluates a
@@ -57,6 +57,7 @@
 
 mod alias;
 mod app_connectors;
+mod apps;
 mod attr_config;
 mod attrs;
 mod auto_approvers;
@@ -129,6 +130,7 @@ mod visible_groups;
 mod wire_filter;
 mod wire_ssh;
 
+pub use apps::AppDenied;
 pub use attr_config::{AttributeDenied, AttributeType};
 pub use attrs::{Attributes, DISABLE_HYBRID};
 pub use budget::{Budget, Cancellation};
@@ -150,7 +152,7 @@ pub use ssh::{NO_RECORDER_URL, SshAnswer};
 pub use ssh_forwarding::Forwarding;
 pub use users::{user_meant_by, user_named};
 pub use view::{PolicyView, RulesId, ViewerClass};
-pub use wire_filter::PacketFilter;
+pub use wire_filter::{IngressAccess, PacketFilter};
 
 use alias::Names;
 use attr_config::AttrConfig;
@@ -167,6 +169,8 @@ pub struct Policy {
     tag_owners: BTreeMap<Tag, Vec<TagGranter>>,
     /// `None` if the policy has neither `acls` nor `grants`, which allows all traffic.
     rules: Option<Vec<Rule>>,
+    /// The grants among `rules` that name applications.
+    apps: Arc<apps::AppGrants>,
     ssh: Vec<SshRule>,
     attrs: Vec<NodeAttr>,
     approvers: Option<Approvers>,

@@ -30,6 +30,8 @@ pub struct PeerVisibility {
     pub unsuggested: bool,
     /// The viewer's source addresses toward a WireGuard peer, if they override the peer's defaults.
     pub masquerade: Option<Masquerade>,
+    /// Whether the peer is an ingress that may connect to the viewer. Clients ignore their filter for a jailed peer.
+    pub may_connect: bool,
 }
 
 /// How the viewers in a class may reach one route of a router.
@@ -59,7 +61,12 @@ impl PolicyView {
         peer: &Node,
     ) -> PeerVisibility {
         let masquerade = peer.wireguard.as_ref().and_then(|peer| peer.masquerade_by_node.get(&viewer)).copied();
-        if peer.approved_routes.is_empty() || state.ingress_replica(viewer).is_some() {
+        if state.ingress_replica(viewer).is_some() {
+            let routes = quorumscale_state::apps::routes_through(state, viewer, peer);
+            return self
+                .with_peer_attributes(peer.id, PeerVisibility { routes, masquerade, ..PeerVisibility::default() });
+        }
+        if peer.approved_routes.is_empty() {
             return self.with_peer_attributes(peer.id, PeerVisibility { masquerade, ..PeerVisibility::default() });
         }
         let routes = state.effective_routes(peer);

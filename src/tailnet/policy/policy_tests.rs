@@ -3,6 +3,7 @@
 //! The policy treats all nodes of a class alike, so one node represents each class and the cost doesn't grow with the
 //! number of node pairs.
 
+mod apps;
 mod packets;
 mod sessions;
 
@@ -15,7 +16,7 @@ use super::posture::MachineAttributes;
 use super::reachability::Reachability;
 use super::tailnet::{PolicyService, Tailnet};
 use super::{Policy, PolicyError, membership};
-use quorumscale_state::ServiceName;
+use quorumscale_state::{ServiceName, State};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
@@ -63,8 +64,14 @@ pub(super) struct Assertion<'p> {
 
 impl Policy {
     /// Runs the tests, and reports the failures to the document. Fails only if the budget is exceeded.
-    pub(super) fn run_tests(&self, tailnet: &Tailnet, budget: &Budget, document: &Document) -> Result<(), PolicyError> {
-        let mut failed = self.assertions(tailnet, budget)?;
+    pub(super) fn run_tests(
+        &self,
+        tailnet: &Tailnet,
+        state: &State,
+        budget: &Budget,
+        document: &Document,
+    ) -> Result<(), PolicyError> {
+        let mut failed = self.assertions(tailnet, state, budget)?;
         failed.retain(|assertion| !assertion.errors.is_empty());
         // Report an error that affects a whole test, such as an unknown source, only once.
         failed.dedup_by(|a, b| a.test == b.test && a.errors == b.errors);
@@ -82,7 +89,12 @@ impl Policy {
     }
 
     /// Runs the tests, and returns the result of each assertion in the order of the document.
-    pub(super) fn assertions(&self, tailnet: &Tailnet, budget: &Budget) -> Result<Vec<Assertion<'_>>, PolicyError> {
+    pub(super) fn assertions(
+        &self,
+        tailnet: &Tailnet,
+        state: &State,
+        budget: &Budget,
+    ) -> Result<Vec<Assertion<'_>>, PolicyError> {
         let mut assertions = Vec::new();
         if !self.has_tests() {
             return Ok(assertions);
@@ -108,7 +120,7 @@ impl Policy {
             let classes =
                 copies.and_then(|()| Classes::within(budget, self, &names, &users, devices(), &tailnet.services));
             let classes = classes.map_err(|over| stopped(tests[0], over))?;
-            let runner = Runner::new(self, &classes, missing_services, budget);
+            let runner = Runner::new(self, &classes, state, missing_services, budget);
             for test in tests {
                 let results = match test {
                     TestId::Packets(number) => runner.packet_test(number),
@@ -164,6 +176,8 @@ impl Policy {
 struct Runner<'p, 'c> {
     policy: &'p Policy,
     classes: &'c Classes,
+    /// Has the guests and the applications, which classes don't depend on.
+    state: &'c State,
     /// The numbers of all classes.
     class_ids: Vec<ClassId>,
     reachability: Reachability<'c>,
@@ -178,6 +192,7 @@ impl<'p, 'c> Runner<'p, 'c> {
     fn new(
         policy: &'p Policy,
         classes: &'c Classes,
+        state: &'c State,
         missing_services: &'c [PolicyService],
         budget: &'c Budget,
     ) -> Self {
@@ -194,6 +209,7 @@ impl<'p, 'c> Runner<'p, 'c> {
         Self {
             policy,
             classes,
+            state,
             class_ids,
             reachability: Reachability::new(classes),
             addresses,

@@ -11,7 +11,7 @@ use super::program::Program;
 use super::ssh::{self, SshAnswer};
 use super::ssh_forwarding::Precautions;
 use super::tailnet::{Device, PolicyService, PolicyUser, Tailnet};
-use super::wire_filter::PacketFilter;
+use super::wire_filter::{IngressAccess, PacketFilter};
 use super::wire_ssh;
 use ipnet::IpNet;
 use quorumscale_state::{Node, NodeId, Owner, Service, ServiceName, State, Tag, UserId};
@@ -228,12 +228,11 @@ impl PolicyView {
             .unwrap_or_default()
     }
 
-    /// Like [`PolicyView::filter_parts`], for a node that publishes through the Funnel ingresses at these addresses, or
-    /// has peers in other tailnets.
+    /// Like [`PolicyView::filter_parts`], for a node whose peers include ingresses or nodes of other tailnets.
     pub fn filter_with_guests(
         &self,
         node: NodeId,
-        ingresses: &[std::net::IpAddr],
+        ingresses: &IngressAccess,
         guests: &[super::sharing::Guest],
     ) -> PacketFilter {
         let Some(classified) = self.classes.classified(node) else { return PacketFilter::default() };

@@ -40,6 +40,17 @@ const CONNECTOR_DNS: &str = concat!(
     r#"{"IP":"2000::","Ports":{"First":53,"Last":53}}]"#
 );
 
+/// Everything that the ingresses may do at one node.
+#[derive(Debug, Default, Hash)]
+pub struct IngressAccess {
+    /// The ingresses in the node's map.
+    pub addresses: Vec<IpAddr>,
+    /// Whether they may hand it Funnel connections.
+    pub has_funnel: bool,
+    /// The targets of applications that the node serves or routes to.
+    pub ports: BTreeSet<std::net::SocketAddr>,
+}
+
 /// The capability that lets a peer hand Funnel connections to a node.
 const INGRESS_CAPABILITY: &str = r#"{"https://tailscale.com/cap/ingress":[]}"#;
 
@@ -154,19 +165,19 @@ impl ClassFilter {
     pub fn of(&self, classes: &Classes, ClassifiedDevice { device, .. }: &ClassifiedDevice) -> PacketFilter {
         let hosted = services::rules(classes, device.id);
         if self.is_shared() && !device.connector && hosted.is_empty() {
-            return self.shared.get_or_init(|| self.render(device, hosted, &[], &[])).clone();
+            return self.shared.get_or_init(|| self.render(device, hosted, &IngressAccess::default(), &[])).clone();
         }
-        self.render(device, hosted, &[], &[])
+        self.render(device, hosted, &IngressAccess::default(), &[])
     }
 
-    /// Renders a filter that grants `ingresses` only the ingress capability, and `guests` only what is shared with them.
+    /// Renders a filter that grants `ingresses` only their listed access, and `guests` only what is shared with them.
     /// Their addresses are removed from the other rules, because clients honor capabilities such as Taildrive even for a
     /// jailed peer.
     pub fn with_outsiders(
         &self,
         classes: &Classes,
         device: &Device,
-        ingresses: &[IpAddr],
+        ingresses: &IngressAccess,
         guests: &[Guest],
     ) -> PacketFilter {
         self.render(device, services::rules(classes, device.id), ingresses, guests)
@@ -197,7 +208,7 @@ impl ClassFilter {
         &self,
         device: &Device,
         hosted: Vec<RenderedRule>,
-        ingresses: &[IpAddr],
+        ingresses: &IngressAccess,
         guests: &[Guest],
     ) -> PacketFilter {
         let (mut text, mut lists) = (String::with_capacity(LONG_LIST), Vec::new());
@@ -211,10 +222,10 @@ impl ClassFilter {
         };
         let dns = self.rules.iter().filter(is_dns_source).map(|rule| (rule.sources.clone(), CONNECTOR_DNS.to_owned()));
         let outsiders: Vec<_> =
-            ingresses.iter().copied().chain(guests.iter().flat_map(|it| it.addresses.iter())).collect();
+            ingresses.addresses.iter().copied().chain(guests.iter().flat_map(|it| it.addresses.iter())).collect();
         let rules = rules.chain(dns).chain(hosted).map(|(sources, rest)| (sources.without(&outsiders), rest));
         for (sources, rest) in
-            rules.chain(ingress_rule(device, &ips, ingresses)).chain(guest_rules(device, &ips, guests))
+            rules.chain(ingress_rules(device, &ips, ingresses)).chain(guest_rules(device, &ips, guests))
         {
             text.push_str(if text.len() > 1 { ",{\"SrcIPs\":[" } else { "{\"SrcIPs\":[" });
             if sources.text_len() < LONG_LIST {
@@ -257,14 +268,21 @@ impl RuleTail {
     }
 }
 
-/// Returns the rule that grants the ingress capability, or `None` if there are no ingresses.
-fn ingress_rule(device: &Device, ips: &[String], ingresses: &[IpAddr]) -> Option<RenderedRule> {
-    if ingresses.is_empty() {
-        return None;
+/// Returns the rules for Funnel's capability and for the ports of applications.
+fn ingress_rules(device: &Device, ips: &[String], ingresses: &IngressAccess) -> Vec<RenderedRule> {
+    const TCP: u8 = 6;
+    if ingresses.addresses.is_empty() {
+        return Vec::new();
     }
     let to = vec![vec![GrantedCapabilities { to: DestinationMatch::Devices, subnets: false }]];
-    let rest = RuleTail::Capabilities { map: INGRESS_CAPABILITY.into(), to }.render(device, ips)?;
-    Some((Arc::new(SourceList::new(false, ingresses.iter().copied().map(Range::from).collect())), rest))
+    let funnel = RuleTail::Capabilities { map: INGRESS_CAPABILITY.into(), to }.render(device, ips);
+    let mut targets = String::new();
+    for target in &ingresses.ports {
+        add_name(&mut targets, &target.ip(), &[Ports { first: target.port(), last: target.port() }]);
+    }
+    let sources = Arc::new(SourceList::new(false, ingresses.addresses.iter().copied().map(Range::from).collect()));
+    let tails = funnel.filter(|_| ingresses.has_funnel).into_iter().chain(packets(Some(TCP), &targets));
+    tails.map(|rest| (sources.clone(), rest)).collect()
 }
 
 /// Returns one rule for each kind of traffic that guests may send.

@@ -94,6 +94,8 @@ struct RenderContext<'a> {
     has_access: bool,
     /// Whether the viewer runs a Funnel and is allowed to, which implies `has_access`.
     publishes: bool,
+    /// The targets of applications at the viewer, which also imply `has_access`.
+    open_ports: std::collections::BTreeSet<std::net::SocketAddr>,
     /// The viewer's peers in other tailnets.
     guests: Option<Arc<[Guest]>>,
     regional_routers: Arc<RegionalRouters>,
@@ -217,6 +219,7 @@ impl Renderer {
             now: Time::cluster_now(),
             has_access,
             publishes,
+            open_ports: quorumscale_state::apps::open_ports(state, viewer),
             guests,
             regional_routers: self.policies.regional_routers(),
             ipv6_only: OnceLock::new(),
@@ -265,17 +268,17 @@ impl RenderContext<'_> {
     }
 
     fn filter(&self) -> PacketFilter {
-        if self.publishes || self.guests.is_some() {
-            return self.policy.filter_with_guests(self.viewer.id, &self.ingress_addresses(), self.guests());
+        if self.sees_ingresses() || self.guests.is_some() {
+            return self.policy.filter_with_guests(self.viewer.id, &self.ingress_access(), self.guests());
         }
         if self.has_access { self.policy.filter_parts(self.viewer.id) } else { PacketFilter::default() }
     }
 
     fn filter_fingerprint(&self) -> u64 {
-        if self.publishes || self.guests.is_some() {
+        if self.sees_ingresses() || self.guests.is_some() {
             let (viewer, guests) = (self.viewer, self.guests().iter().map(|guest| (guest.addresses, &guest.inbound)));
             let own = (viewer.ipv4, viewer.ipv6, self.state.effective_routes(viewer));
-            let outsiders = (self.ingress_addresses(), guests.collect::<Vec<_>>());
+            let outsiders = (self.ingress_access(), guests.collect::<Vec<_>>());
             return sent_state::fingerprint((self.policy.filter_fingerprint(viewer), own, outsiders));
         }
         if self.has_access { self.policy.filter_fingerprint(self.viewer) } else { 0 }
@@ -293,6 +296,7 @@ impl RenderContext<'_> {
     /// Returns the viewer-specific details of a peer.
     fn visibility(&self, peer: &Node) -> PeerVisibility {
         let mut visibility = self.policy.regional_visibility(self.state, &self.regional_routers, self.viewer.id, peer);
+        visibility.may_connect = peer.ingress && !self.open_ports.is_empty();
         visibility.no_ipv4 |= peer.ipv6.is_some() && self.is_ipv6_only();
         if self.avoids_hybrid_handshakes() && !visibility.attributes.contains(&DISABLE_HYBRID) {
             visibility.attributes.push(DISABLE_HYBRID);

@@ -122,8 +122,10 @@ pub fn peer(fields: &NodeFields, visibility: &PeerVisibility, services: &[IpNet]
     let mut node = complete(fields, visibility, services, &name);
     node.hostinfo = fields.node.hostinfo.for_peers().map(ShownHostinfo::OfPeer);
     if fields.node.ingress {
-        // `UnsignedPeerAPIOnly` would exempt the ingress from tailnet lock, so it is jailed instead.
-        node.wireguard = Some(quorumscale_tailcfg::WireguardFields { is_jailed: true, ..Default::default() });
+        // `UnsignedPeerAPIOnly` would exempt the ingress from tailnet lock, so it is jailed instead, unless the viewer
+        // serves an application.
+        let is_jailed = !visibility.may_connect;
+        node.wireguard = Some(quorumscale_tailcfg::WireguardFields { is_jailed, ..Default::default() });
         node.hostinfo = Some(ShownHostinfo::OfPeer(quorumscale_tailcfg::PeerHostinfo::sharee()));
     }
     // As with Tailscale, every usable exit node is suggested unless the policy selects specific ones.

@@ -4,8 +4,10 @@
 //! looks at the traffic allowed into each endpoint, so its cost grows with the number of endpoints, not with the number
 //! of node pairs. Identical changes are merged, and described in terms of groups, tags and users where possible.
 //!
-//! `permits` compares the traffic, `permissions` what users and tags may do, and `settings` the rest of a node's map.
+//! `permits` compares the traffic, `permissions` what users and tags may do, `apps` who may open an application,
+//! and `settings` the rest of a node's map.
 
+mod apps;
 #[cfg(test)]
 mod completeness;
 mod endpoints;
@@ -91,7 +93,9 @@ pub fn compare_within(
     let mut comparison = compare_policies(&parsed, [before, after], state, requestable, budget).unwrap_or_default();
     // Access from outside the tailnet comes first, so that it is never left out.
     let (shared, is_complete) = super::sharing::comparison::changes(policies, state);
-    comparison.changes.splice(..0, shared);
+    let mut of_apps = Vec::new();
+    comparison.is_complete &= apps::compare(policies, [before, after], state, &budget.renewed(), &mut of_apps).is_ok();
+    comparison.changes.splice(..0, shared.into_iter().chain(of_apps));
     comparison.more += comparison.changes.drain(MAX_CHANGES.min(comparison.changes.len())..).count();
     comparison.is_complete &= is_complete;
     Ok(comparison)

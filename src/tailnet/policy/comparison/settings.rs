@@ -173,6 +173,8 @@ fn of_all_nodes(policy: &Policy) -> Settings {
         // Compared in `permits`.
         rules: _,
         ssh: _,
+        // Compared in `apps`.
+        apps: _,
         // Compared in `permissions`.
         tag_owners: _,
         approvers: _,

@@ -43,7 +43,7 @@ pub fn trials(text: &str, state: &State) -> Result<Trials, PolicyError> {
 pub fn trials_within(text: &str, state: &State, budget: &Budget) -> Result<Trials, PolicyError> {
     let state = &*quorumscale_state::policy_names::for_text(state, text);
     let policy = Policy::parse_submitted(text, state)?;
-    let assertions = policy.assertions(&Tailnet::of(state, &policy), budget)?;
+    let assertions = policy.assertions(&Tailnet::of(state, &policy), state, budget)?;
     let text = &quorumscale_util::hujson::normalize(text);
     let locations = RuleLocations::of(text);
     let mut tests = Vec::new();

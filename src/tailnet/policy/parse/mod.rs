@@ -4,6 +4,7 @@
 //! The parsers report problems to the [`Document`] and continue, so that one run finds all errors. Their results are
 //! meaningful only if there are none.
 
+mod apps;
 mod attr_config;
 mod attrs;
 mod connectors;
@@ -164,6 +165,7 @@ fn sections<'a>(
     let postures = policy.rules.iter().flatten().map(|rule| &rule.postures);
     policy.has_postures = postures.chain(policy.ssh.iter().map(|rule| &rule.postures)).any(|list| !list.is_empty());
 
+    policy.apps = Arc::new(super::apps::AppGrants::new(policy.rules.as_deref().unwrap_or_default(), &names));
     policy.add_recorder_access();
     policy.size = expansion.size();
     policy.names = Arc::new(names);

@@ -8,7 +8,7 @@ use super::expansion::{Expansion, TooLarge, text_entries};
 use super::fields::Fields;
 use super::names::{hint, resolve};
 use super::ports::{self, PortError};
-use super::{Stopped, external, postures};
+use super::{Stopped, apps, external, postures};
 use jsonc_parser::ast::Value;
 use quorumscale_state::Tag;
 use std::borrow::Cow;
@@ -133,7 +133,7 @@ fn acl<'a>(
 }
 
 /// Strings and their locations.
-type Texts<'v, 'a> = Vec<(&'v str, &'v Value<'a>)>;
+pub(super) type Texts<'v, 'a> = Vec<(&'v str, &'v Value<'a>)>;
 
 /// Takes a rule's sources and destinations, and warns if either list is empty.
 pub(super) fn required_lists<'v, 'a>(
@@ -231,6 +231,12 @@ fn grant<'a>(
 ) -> Result<Rule, Stopped> {
     let Some(mut fields) = Fields::of(document, value, "a rule in \"grants\"") else { return Ok(Rule::default()) };
     let (src, dst) = required_lists(document, value, &mut fields, ["src", "dst"]);
+    if apps::is_named(&dst) {
+        let rule = Rule { number: ("grants", number), ..apps::grant(document, names, value, fields, [src, dst]) };
+        let counted = expansion.add(rule.apps.len() + rule.visitors.len());
+        counted.map_err(|error| Stopped::at(document, value, format_args!("grants[{number}]: {error}")))?;
+        return Ok(rule);
+    }
     let external = external::sources(document, names, &src);
     let sources = sources(document, names, src, expansion);
     let mut rule = Rule { number: ("grants", number), sources, external, ..Rule::default() };
@@ -303,7 +309,7 @@ fn has_whole_family(alias: &Alias) -> bool {
 /// A grant's `ip` entries, grouped by protocol.
 type PortsByProtocol = Vec<(Option<u8>, Vec<Ports>)>;
 
-fn ports_by_protocol(document: &Document, texts: Texts) -> PortsByProtocol {
+pub(super) fn ports_by_protocol(document: &Document, texts: Texts) -> PortsByProtocol {
     let mut protocols = PortsByProtocol::new();
     for (text, span) in texts {
         let Some((protocol, ports)) = document.ok(span, protocol_and_ports(text.trim())) else { continue };
@@ -414,7 +420,7 @@ fn sources(document: &Document, names: &Names, texts: Texts, expansion: &mut Exp
     expansion.share_sources(key, sources)
 }
 
-fn source(names: &Names, text: &str) -> Result<Option<Alias>, RuleError> {
+pub(super) fn source(names: &Names, text: &str) -> Result<Option<Alias>, RuleError> {
     match names.alias_or_set(text) {
         Ok(Some(Alias::SelfOwned | Alias::Internet)) => Err(RuleError::InvalidSource(text.into())),
         Ok(alias) => Ok(alias),

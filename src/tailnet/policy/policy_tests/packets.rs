@@ -64,6 +64,10 @@ impl<'p> Runner<'p, '_> {
         let shown_protocol = if protocol.is_empty() { String::new() } else { format!(" ({protocol})") };
         for assertion in &mut assertions {
             let (destination, must_reach) = (assertion.target, assertion.expected == "accept");
+            if let Some(app) = super::super::apps::destination(destination) {
+                self.app_test(assertion, &alias, app.as_str())?;
+                continue;
+            }
             match self.targets(destination, &alias, &sources)? {
                 Ok((_, port)) if (port != 0) != parse::has_ports(protocols[0]) => {
                     let error = if port == 0 { InvalidTest::MissingPort } else { InvalidTest::UnexpectedPort };

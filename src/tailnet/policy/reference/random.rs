@@ -361,7 +361,9 @@ fn compare_ssh_test(policy: &Policy, tailnet: &Tailnet, choices: &mut Choices) {
         posture_attrs: MachineAttributes::default(),
     };
     let tested = Policy { ssh_tests: vec![test], ..policy.clone() };
-    let assertions = tested.assertions(tailnet, &Budget::of(&State::default())).expect("the policy fits the budget");
+    let assertions = tested
+        .assertions(tailnet, &State::default(), &Budget::of(&State::default()))
+        .expect("the policy fits the budget");
     let passed: Vec<bool> = assertions.iter().map(|assertion| assertion.errors.is_empty()).collect();
 
     let tailnet = tailnet.with_placeholders(policy.tag_owners.keys());
