@@ -12,12 +12,16 @@
 # The server runs as an unprivileged user, needs no capabilities, and writes only to /var/lib/quorumscale and
 # /run/quorumscale. Everything else can be read-only (see docker-compose.yml).
 #
-# Funnel also needs tailscaled in the image: see docs/guides/funnel.md.
-#
-# BASE can be any image of Debian 12 or later, or of an equally recent Ubuntu.
+# BASE can be any image of Debian 12 or later, or of an equally recent Ubuntu. TAILSCALE supplies the tailscaled that the
+# ingress of Funnel and applications runs.
 ARG BASE=debian:bookworm-slim
+ARG TAILSCALE=tailscale/tailscale:v1.102.5
+
+FROM ${TAILSCALE} AS tailscale
 
 FROM ${BASE} AS runtime
+COPY --from=tailscale /usr/local/bin/tailscaled /usr/local/bin/
+COPY --from=tailscale /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
 # An empty volume inherits the ownership of these directories.
 RUN install -d -m 700 -o 65532 -g 65532 /var/lib/quorumscale /run/quorumscale /etc/quorumscale /etc/quorumscale/cluster
 # For Headscale's compose files. A tmpfs belongs to root, and inherits only the mode of its directory.
