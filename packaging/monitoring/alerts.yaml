@@ -262,7 +262,7 @@ groups:
       - alert: QuorumscaleFeatureFailing
         expr: >-
           max by (kind) (quorumscale_status_problem{job="quorumscale",
-          kind=~"archive|backup|certificate|delegation|dns-provider|dns-records|identity-providers|oidc-refresh|log-stream|mail|offline-nodes|orphaned-credentials|name-server|relay-maps|sharing"}) == 1
+          kind=~"app-certificates|app-records|app-unavailable|archive|backup|certificate|delegation|dns-provider|dns-records|identity-providers|oidc-refresh|log-stream|mail|offline-nodes|orphaned-credentials|name-server|relay-maps|sharing"}) == 1
         for: 15m
         labels: { severity: warning }
         annotations:

@@ -24,6 +24,23 @@ pub struct Acme {
 
 quorumscale_util::redacted_debug!(Acme: host_name, directory, email, external_account, challenge, profile, cache_dir);
 
+/// The CA and the account with it. Applications use them even if the main listener has another certificate, or none.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct CertificateAuthority {
+    pub directory: String,
+    pub email: Option<String>,
+    pub external_account: Option<ExternalAccount>,
+    pub profile: Option<String>,
+}
+
+impl CertificateAuthority {
+    /// Returns the settings for one name's certificate, without a cache to import it from.
+    pub fn for_name(&self, host_name: String, challenge: AcmeChallenge) -> Acme {
+        let Self { directory, email, external_account, profile } = self.clone();
+        Acme { host_name, directory, email, external_account, challenge, profile, cache_dir: PathBuf::new() }
+    }
+}
+
 /// Binds the ACME account to an existing account with the CA (RFC 8555, section 7.3.4). Set by `acme_eab_kid` and
 /// `acme_eab_hmac_key`.
 #[derive(Clone, Debug, PartialEq, Eq)]

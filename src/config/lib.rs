@@ -40,7 +40,7 @@ pub mod settings;
 #[cfg(test)]
 mod tests;
 
-pub use acme::{Acme, AcmeChallenge, ExternalAccount};
+pub use acme::{Acme, AcmeChallenge, CertificateAuthority, ExternalAccount};
 pub use build::own_region;
 pub use example::example;
 pub use funnel::{FunnelConfig, FunnelLimits, FunnelListener, FunnelPort};
@@ -100,6 +100,7 @@ pub struct Config {
     pub limits: Limits,
     /// The main listener's certificate source, or `None` for plain HTTP.
     pub tls: Option<Tls>,
+    pub ca: CertificateAuthority,
     /// The directory for all data that the replica writes.
     pub data_dir: PathBuf,
     /// The path of the admin socket.
@@ -130,8 +131,8 @@ pub struct Config {
 }
 
 quorumscale_util::redacted_debug!(Config: file, source, values, server_url, listen_addr, metrics_listen_addr,
-    trusted_proxies, limits, tls, data_dir, unix_socket, unix_socket_permission, noise_private_key_path, prefixes, node,
-    messages, probing, dns, https, derp, funnel, policy, oidc, outbound_allowed_networks, log, cluster, cli);
+    trusted_proxies, limits, tls, ca, data_dir, unix_socket, unix_socket_permission, noise_private_key_path, prefixes,
+    node, messages, probing, dns, https, derp, funnel, policy, oidc, outbound_allowed_networks, log, cluster, cli);
 
 /// The source of the main listener's certificate.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -4,13 +4,15 @@
 //! change. Providers have no conditional writes. If two copies write at once, both check again soon afterward, the
 //! older one steps aside, and the newer one repairs the records.
 
+pub mod applications;
+
 use quorumscale_cluster::{Cluster, Concern, succession};
 use quorumscale_config::{Config, LiveConfig};
 use quorumscale_dns::provider::{DnsProvider, ProviderError};
+use quorumscale_dns::public_name::is_public;
 use quorumscale_dns::server_name::ServerName;
 use quorumscale_state::{LeaseHolder, ReplicaId, generation};
 use quorumscale_util::backoff::Backoff;
-use quorumscale_util::outbound::is_private;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::time::Duration;
@@ -177,7 +179,6 @@ fn changes(
     own: &[IpAddr],
     healthy: &BTreeSet<IpAddr>,
 ) -> Result<Vec<Change>, PublishError> {
-    let is_public = |ip: &IpAddr| !is_private(*ip) && !ip.is_loopback();
     let needs_public = current.iter().chain(own).any(is_public);
     let usable: Vec<_> = healthy.iter().filter(|ip| !needs_public || is_public(ip)).collect();
     if usable.is_empty() {

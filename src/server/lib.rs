@@ -257,6 +257,7 @@ async fn serve(mut config: Config, attempt: &mut Option<Attempt>) -> Result<(), 
     upgrade::start(&cluster, settings.clone(), outbound, join_problem.subscribe(), &stop);
     spawn_cancellable(&stop, join_check::run(cluster.clone(), config.clone(), live.clone(), join_problem));
     spawn_cancellable(&stop, dns_records::run(cluster.clone(), live.clone()));
+    spawn_cancellable(&stop, dns_records::applications::run(cluster.clone(), live.clone()));
     spawn_cancellable(&stop, ownership::run(cluster.clone(), live.clone()));
     spawn_restarting(&stop, &cluster, "traffic sampling", move |it| sampler::run(it, history.clone()));
     let (grace, stopped) = (config.get(key::OFFLINE_GRACE), stop.clone());

@@ -11,6 +11,12 @@ use strum::VariantArray;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, strum::IntoStaticStr, VariantArray)]
 #[strum(serialize_all = "kebab-case")]
 pub enum Concern {
+    /// The leader cannot obtain or renew an application's certificate.
+    AppCertificates,
+    /// The leader cannot update an application's DNS records.
+    AppRecords,
+    /// This replica cannot serve an application, because of its ingress or the targets.
+    AppUnavailable,
     Archive,
     Backup,
     /// This replica fails to store or apply the leader's log, and has handed its clients over.

@@ -35,7 +35,8 @@ use quorumscale_policy::client_messages::MessageSettings;
 pub(super) fn config(reader: &mut Reader, source: Source, root: bool) -> Config {
     let data_dir = general::data_dir(reader, root);
     let listen_addr = general::listen_addr(reader);
-    let tls = tls::tls(reader, listen_addr);
+    let ca = tls::authority(reader);
+    let tls = tls::tls(reader, listen_addr, &ca);
     let server_url = general::server_url(reader, listen_addr, tls.is_some());
     tls::check_name(reader, tls.as_ref(), &server_url);
     let cluster = cluster::cluster(reader, &data_dir, listen_addr, &server_url, tls.is_some());
@@ -98,6 +99,7 @@ pub(super) fn config(reader: &mut Reader, source: Source, root: bool) -> Config 
         listen_addr,
         limits: limits::limits(reader),
         tls,
+        ca,
         data_dir,
         derp,
         funnel,

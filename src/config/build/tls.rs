@@ -1,7 +1,7 @@
 //! Parses the main listener's TLS settings: certificate files or ACME.
 
 use crate::reader::{Reader, default_of};
-use crate::{Acme, AcmeChallenge, ExternalAccount, ServerUrl, Tls, TlsFiles, key};
+use crate::{Acme, AcmeChallenge, CertificateAuthority, ExternalAccount, ServerUrl, Tls, TlsFiles, key};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use quorumscale_util::sensitive::Sensitive;
@@ -11,12 +11,19 @@ use std::net::SocketAddr;
 const HOST_NAME: &str = "tls_letsencrypt_hostname";
 const CACHE: &str = "tls_letsencrypt_cache_dir";
 
+pub(super) fn authority(reader: &mut Reader) -> CertificateAuthority {
+    CertificateAuthority {
+        directory: directory(reader),
+        email: reader.find(key::ACME_EMAIL),
+        external_account: external_account(reader),
+        profile: reader.find(key::ACME_PROFILE),
+    }
+}
+
 /// Returns `None` for plain HTTP. Invalid keys are reported even if they have no effect.
-pub(super) fn tls(reader: &mut Reader, listen_addr: SocketAddr) -> Option<Tls> {
+pub(super) fn tls(reader: &mut Reader, listen_addr: SocketAddr, ca: &CertificateAuthority) -> Option<Tls> {
     let files = files(reader);
     let host_name = reader.non_empty(HOST_NAME);
-    let (directory, email, external_account) =
-        (directory(reader), reader.find(key::ACME_EMAIL), external_account(reader));
     let challenge = challenge(reader, listen_addr, host_name.is_some());
     let cache_dir = reader.path(CACHE);
     let Some(host_name) = host_name else {
@@ -50,16 +57,10 @@ pub(super) fn tls(reader: &mut Reader, listen_addr: SocketAddr) -> Option<Tls> {
     }
     let cache_dir = cache_dir.unwrap_or_else(|| default_of(CACHE).into());
     // Let's Encrypt issues certificates for addresses only with this profile.
-    let needs_profile = address.is_some() && directory.contains(".letsencrypt.org/");
-    Some(Tls::Acme(Acme {
-        host_name: address.map_or(host_name.to_lowercase(), |address| address.to_string()),
-        directory,
-        email,
-        external_account,
-        challenge,
-        profile: reader.find(key::ACME_PROFILE).or(needs_profile.then(|| "shortlived".into())),
-        cache_dir,
-    }))
+    let needs_profile = address.is_some() && ca.directory.contains(".letsencrypt.org/");
+    let profile = ca.profile.clone().or(needs_profile.then(|| "shortlived".into()));
+    let host_name = address.map_or(host_name.to_lowercase(), |address| address.to_string());
+    Some(Tls::Acme(Acme { profile, cache_dir, ..ca.for_name(host_name, challenge) }))
 }
 
 /// Reports mismatches between `server_url` and the ACME certificate.

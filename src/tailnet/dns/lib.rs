@@ -19,6 +19,7 @@ mod managed;
 mod nameserver;
 pub mod overrides;
 pub mod provider;
+pub mod public_name;
 mod reverse;
 pub mod server_name;
 mod unasked_records;

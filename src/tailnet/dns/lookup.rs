@@ -74,6 +74,19 @@ pub async fn addresses(servers: &[SocketAddr], name: &str) -> Option<Vec<IpAddr>
     None
 }
 
+/// Returns a name's addresses from a server of its zone, or `None` if that takes a resolver, as an alias does.
+pub async fn authoritative_addresses(servers: &[SocketAddr], name: &str) -> Option<Vec<IpAddr>> {
+    for server in servers {
+        let (v4, v6) = tokio::join!(answer(*server, name, RecordType::A), answer(*server, name, RecordType::AAAA));
+        if let Some((v4, v6)) = v4.zip(v6) {
+            let found = Vec::from_iter(v4.answers.iter().chain(&v6.answers).filter_map(|it| it.data.ip_addr()));
+            let is_absent = v4.metadata.authoritative && v4.answers.is_empty() && !v4.metadata.truncation;
+            return (!found.is_empty() || is_absent).then_some(found);
+        }
+    }
+    None
+}
+
 pub async fn alias_of(servers: &[SocketAddr], name: &str) -> Option<String> {
     for server in servers {
         if let Some(response) = answer(*server, name, RecordType::CNAME).await {

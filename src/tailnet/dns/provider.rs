@@ -47,6 +47,17 @@ pub enum ProviderError {
     NotVisible { name: String, server: std::net::IpAddr, seconds: u64 },
 }
 
+impl ProviderError {
+    /// Returns true if the search for a zone failed because the provider or the credentials don't have it.
+    pub fn is_other_zone(&self) -> bool {
+        match self {
+            Self::Api(ApiError::NoZone(_)) => true,
+            Self::Api(ApiError::Refused { status, .. }) => matches!(status.as_u16(), 403 | 422),
+            _ => false,
+        }
+    }
+}
+
 impl DnsProvider {
     /// Returns the provider's API if it can change any record.
     pub fn full_api(&self) -> Option<&Api> {

@@ -1,4 +1,4 @@
-//! Reads and writes the records of the server's own name through the provider's API.
+//! Reads and writes the records of the server's own name, or an application's, through the provider's API.
 //!
 //! Name servers are not queried, because a network can have its own view of the name, or block port 53.
 
@@ -29,8 +29,20 @@ impl ServerName {
     }
 
     pub async fn set_owner(&self, record: String) -> Result<(), ProviderError> {
-        let (name, values) = (self.owner_name(), [record]);
-        Ok(self.api.replace(&self.zone, &RecordSet { name: &name, kind: "TXT", values: &values }).await?)
+        self.set_owners(&[record]).await
+    }
+
+    pub async fn remove_owner(&self) -> Result<(), ProviderError> {
+        self.set_owners(&[]).await
+    }
+
+    async fn set_owners(&self, values: &[String]) -> Result<(), ProviderError> {
+        let name = self.owner_name();
+        Ok(self.api.replace(&self.zone, &RecordSet { name: &name, kind: "TXT", values }).await?)
+    }
+
+    pub async fn is_alias(&self) -> Result<bool, ProviderError> {
+        Ok(!self.api.read(&self.zone, &self.name, "CNAME").await?.is_empty())
     }
 
     pub async fn addresses(&self) -> Result<BTreeSet<IpAddr>, ProviderError> {

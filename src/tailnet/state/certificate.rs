@@ -5,9 +5,13 @@
 
 use crate::apply::Transaction;
 use crate::table::Certificates;
-use crate::{Done, Outcome, State, Time};
+use crate::{Done, Outcome, State, Time, apps};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
+use std::time::Duration;
+
+/// How long after a missed retry a failed order counts as abandoned.
+const ABANDONED_AFTER: Duration = Duration::from_secs(24 * 3600);
 
 /// Identifies a certificate by CA and host name. Changing either leaves the old certificate in place, so replicas can
 /// be reconfigured one at a time.
@@ -30,6 +34,21 @@ pub struct Certificate {
     pub order: Option<CertificateOrder>,
     /// The failures since the last success.
     pub trouble: Option<CertificateFailure>,
+}
+
+impl Certificate {
+    /// Describes the last failure, and when the next attempt is.
+    pub fn failure(&self, id: &CertificateId) -> Option<String> {
+        let (trouble, name) = (self.trouble.as_ref()?, &id.host_name);
+        let summary = match &self.issued {
+            None => format!("there is no certificate for {name}"),
+            Some(issued) => {
+                format!("the certificate for {name}, which expires at {}, could not be renewed", issued.not_after)
+            }
+        };
+        let next = trouble.next.to_jiff().strftime("%Y-%m-%dT%H:%M:%SZ");
+        Some(format!("{summary}: {}. The next attempt is at {next}", trouble.reason))
+    }
 }
 
 /// A certificate issued by the CA.
@@ -101,6 +120,14 @@ impl State {
         self.tables.certificates.get(id)
     }
 
+    /// Returns the certificate to serve for `id`. While the CA is being changed, that is the previous CA's.
+    pub fn issued_certificate(&self, id: &CertificateId) -> Option<&IssuedCertificate> {
+        self.certificate(id).and_then(|own| own.issued.as_ref()).or_else(|| {
+            let others = self.certificates().filter(|(other, _)| other.host_name == id.host_name);
+            others.filter_map(|(_, other)| other.issued.as_ref()).max_by_key(|issued| issued.not_after)
+        })
+    }
+
     /// Returns all certificates that have been requested and not yet pruned.
     pub fn certificates(&self) -> impl Iterator<Item = (&CertificateId, &Arc<Certificate>)> + '_ {
         self.tables.certificates.iter()
@@ -138,11 +165,19 @@ pub(crate) fn advance(txn: &mut Transaction, id: &CertificateId, step: &Certific
     Ok(Done::Nothing)
 }
 
-/// Deletes all certificates that have expired or were never issued, except `id`.
+/// Deletes all certificates that have expired or were never issued, except `id` and those of applications.
 fn prune_unusable(txn: &mut Transaction, id: &CertificateId) {
     let now = txn.now();
+    let is_for_app = |id: &CertificateId| apps::by_domain(txn, &id.host_name).is_some();
     let is_unusable = |existing: &Certificate| existing.issued.as_ref().is_none_or(|issued| issued.not_after <= now);
-    let others = txn.tables.certificates.iter().filter(|(other, existing)| *other != id && is_unusable(existing));
+    // The main listener may be waiting for its certificate while an application gets one.
+    let is_awaited = |existing: &Certificate| match &existing.trouble {
+        Some(failure) => now < failure.next + ABANDONED_AFTER,
+        None => existing.issued.is_none() || existing.order.is_some(),
+    };
+    let others = txn.tables.certificates.iter().filter(|(other, existing)| {
+        *other != id && is_unusable(existing) && !is_for_app(other) && !(is_for_app(id) && is_awaited(existing))
+    });
     let others: Vec<_> = others.map(|(other, _)| other.clone()).collect();
     others.iter().for_each(|other| txn.delete::<Certificates>(other));
 }

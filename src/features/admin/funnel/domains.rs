@@ -9,9 +9,6 @@ use quorumscale_state::{Command, DnsName, NodeId, State as View};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
-use std::time::Duration;
-
-const LOOKUP_TIMEOUT: Duration = Duration::from_secs(2);
 
 #[derive(Deserialize, JsonSchema, Serialize)]
 #[serde(rename_all = "camelCase")]
@@ -128,8 +125,7 @@ fn check_host(options: &Options, view: &View, host: &DomainHost) -> Result<(), H
 }
 
 async fn dns_problem(view: &View, domain: &str) -> Option<String> {
-    let found = tokio::time::timeout(LOOKUP_TIMEOUT, tokio::net::lookup_host((domain, 443))).await;
-    let found: Vec<_> = found.into_iter().flatten().flatten().map(|address| address.ip()).collect();
+    let found = quorumscale_dns::public_name::local_addresses(domain).await;
     let ours: Vec<_> =
         view.replicas().filter_map(|it| view.ingress_report(it.id)).flat_map(|it| it.addresses.clone()).collect();
     let problem = match (found.iter().find(|ip| !ours.contains(ip)), ours.iter().find(|ip| !found.contains(ip))) {

@@ -55,20 +55,25 @@ impl std::fmt::Debug for CertificateResolver {
 
 impl ResolvesServerCert for CertificateResolver {
     fn resolve(&self, hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
-        if !hello.alpn().is_some_and(|mut protocols| protocols.any(|protocol| protocol == ACME_TLS)) {
-            return self.served.get();
-        }
-        let name = hello.server_name()?.to_lowercase();
-        let name = reversed_address(&name).map_or(name, |address| address.to_string());
-        let challenge = find(&self.cluster, |id, _| id.host_name == name)?;
-        let proof = proof(&name, &challenge.answer);
-        proof
-            .inspect_err(
-                |error| tracing::error!(name, %error, "failed to create the TLS-ALPN-01 challenge certificate"),
-            )
-            .ok()
-            .map(Arc::new)
+        if is_from_ca(&hello) { respond(&self.cluster, &hello) } else { self.served.get() }
     }
+}
+
+/// Returns true if the hello starts a TLS-ALPN-01 validation.
+pub fn is_from_ca(hello: &ClientHello<'_>) -> bool {
+    hello.alpn().is_some_and(|mut protocols| protocols.any(|protocol| protocol == ACME_TLS))
+}
+
+/// Returns the certificate that answers the pending TLS-ALPN-01 challenge of the hello's name.
+pub fn respond(cluster: &Cluster, hello: &ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
+    let name = hello.server_name()?.to_lowercase();
+    let name = reversed_address(&name).map_or(name, |address| address.to_string());
+    let challenge = find(cluster, |id, _| id.host_name == name)?;
+    let proof = proof(&name, &challenge.answer);
+    proof
+        .inspect_err(|error| tracing::error!(name, %error, "failed to create the TLS-ALPN-01 challenge certificate"))
+        .ok()
+        .map(Arc::new)
 }
 
 /// Parses the server name with which a CA validates an IP address (RFC 8738, section 6).

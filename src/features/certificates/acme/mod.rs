@@ -3,7 +3,7 @@
 //! The leader orders the certificate (`order`), any replica responds to the CA's challenges (`challenge`), and all
 //! replicas serve the same certificate. The order and its failures are stored in the replicated state, so the backoff
 //! (`schedule`) survives leader changes and restarts. The certificate is renewed when the CA recommends it
-//! (`renewal_info`).
+//! (`renewal_info`). The domains of published applications get their certificates in the same way (`applications`).
 //!
 //! # Design
 //!
@@ -19,6 +19,7 @@
 //! `systemctl reload quorumscale` retries immediately. Until the first certificate is issued, `listen_addr` accepts no
 //! connections, but the admin socket works.
 
+mod applications;
 mod certificate_cache;
 mod challenge;
 mod order;
@@ -27,6 +28,8 @@ mod schedule;
 #[cfg(test)]
 mod tests;
 mod transport;
+
+pub use applications::AppCertificates;
 
 use super::certificate_expiry::not_after;
 use super::served_certificate::{self, ServedCertificate};
@@ -210,8 +213,8 @@ impl Acme {
             tracing::warn!("failed to store the result of the certificate order for {}: {error}", self.id.host_name);
             return tokio::time::sleep(RETRY_DELAY).await;
         }
-        if let Some(trouble) = trouble(&self.id, &self.record()) {
-            tracing::error!("{trouble}");
+        if let Some(failure) = self.record().failure(&self.id) {
+            tracing::error!("{failure}");
         }
     }
 }
@@ -223,16 +226,7 @@ fn is_due(record: &Certificate, renewal: Time, now: Time) -> bool {
 
 /// Returns the problem to report to administrators, if any.
 fn trouble(id: &CertificateId, record: &Certificate) -> Option<String> {
-    let trouble = record.trouble.as_ref()?;
-    let name = &id.host_name;
-    let summary = match &record.issued {
-        None => format!("there is no certificate for {name}"),
-        Some(issued) => {
-            format!("the certificate for {name}, which expires at {}, could not be renewed", issued.not_after)
-        }
-    };
-    let next = trouble.next.to_jiff().strftime("%Y-%m-%dT%H:%M:%SZ");
-    Some(format!("{summary}: {}. The next attempt is at {next}, or send SIGHUP to retry now", trouble.reason))
+    Some(format!("{}, or send SIGHUP to retry now", record.failure(id)?))
 }
 
 /// An error that prevents a certificate from being served.

@@ -15,7 +15,7 @@ use quorumscale_cluster::{Cluster, Unavailable, WriteError};
 use quorumscale_config::{Acme, AcmeChallenge};
 use quorumscale_state::{
     Certificate, CertificateChallenge, CertificateId, CertificateOrder, CertificateStep, Command, IssuedCertificate,
-    Time,
+    Time, apps,
 };
 use quorumscale_util::boxed;
 use quorumscale_util::sensitive::Sensitive;
@@ -92,6 +92,7 @@ impl OrderAttempt {
     /// certificate to the cluster state.
     pub async fn run(&self, record: &Certificate) -> Result<IssuedCertificate, OrderError> {
         if *record == Certificate::default()
+            && !self.is_for_app()
             && let Some(found) = certificate_cache::find(&self.config, &self.id, self.cluster.now()).await
         {
             let key = self.seal(CERTIFICATE_KEY, found.key.as_bytes())?;
@@ -205,6 +206,10 @@ impl OrderAttempt {
             self.write(CertificateStep::TryNow).await?;
         }
         Ok(())
+    }
+
+    fn is_for_app(&self) -> bool {
+        apps::by_domain(&self.cluster.view(), &self.id.host_name).is_some()
     }
 
     fn builder(&self) -> AccountBuilder {
@@ -402,16 +407,17 @@ impl OrderAttempt {
                     "port 80 of every address of {name} must reach tls_letsencrypt_listen ({listener}) on a replica"
                 )
             }
-            ("connection" | "unauthorized" | "incorrectResponse" | "tls", AcmeChallenge::TlsAlpn) => format!(
-                "port 443 of every address of {name} must reach listen_addr on a replica, without a \
-                 TLS-terminating proxy"
-            ),
+            ("connection" | "unauthorized" | "incorrectResponse" | "tls", AcmeChallenge::TlsAlpn) => {
+                let listener = if self.is_for_app() { "the ingress" } else { "listen_addr" };
+                format!(
+                    "port 443 of every address of {name} must reach {listener} on a replica, without a \
+                     TLS-terminating proxy"
+                )
+            }
             ("dns", _) => format!("{name} must resolve in public DNS"),
             ("caa" | "rejectedIdentifier", _) => {
-                format!(
-                    "the CA will not issue a certificate for {name}: check tls_letsencrypt_hostname, its CAA records \
-                     and acme_url"
-                )
+                let source = if self.is_for_app() { "the application's domain" } else { "tls_letsencrypt_hostname" };
+                format!("the CA will not issue a certificate for {name}: check {source}, its CAA records and acme_url")
             }
             ("rateLimited", _) => "the rate limit will reset automatically".into(),
             ("externalAccountRequired", _) => {
@@ -427,6 +433,8 @@ impl OrderAttempt {
 
     fn challenge_name(&self) -> &'static str {
         match self.config.challenge {
+            AcmeChallenge::TlsAlpn if self.is_for_app() => "TLS-ALPN-01: set dns.challenge.provider to use DNS-01",
+            AcmeChallenge::Dns if self.is_for_app() => "DNS-01: set acme_url to a CA that does",
             AcmeChallenge::Http(_) => "HTTP-01: set tls_letsencrypt_challenge_type to TLS-ALPN-01",
             AcmeChallenge::TlsAlpn => "TLS-ALPN-01: set tls_letsencrypt_challenge_type to HTTP-01",
             AcmeChallenge::Dns => "DNS-01: set tls_letsencrypt_challenge_type to HTTP-01",

@@ -25,7 +25,7 @@ fn acme(challenge: AcmeChallenge) -> Acme {
     acme_at("https://ca.invalid/directory", challenge)
 }
 
-fn acme_at(directory: &str, challenge: AcmeChallenge) -> Acme {
+pub(super) fn acme_at(directory: &str, challenge: AcmeChallenge) -> Acme {
     let cluster = Cluster::in_memory(Settings {
         prefix_v4: Some("100.64.0.0/10".parse().unwrap()),
         prefix_v6: None,

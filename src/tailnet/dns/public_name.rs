@@ -1,0 +1,121 @@
+//! Checks that a public name leads to the ingresses.
+
+use crate::lookup;
+use crate::provider::DnsProvider;
+use quorumscale_state::State;
+use quorumscale_util::outbound::is_private;
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+use std::time::Duration;
+use tokio::time::timeout;
+
+const ZONE_TIMEOUT: Duration = Duration::from_secs(2);
+const RESOLVER_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// The addresses at which visitors reach the ingresses.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Entrances {
+    /// The addresses that a name should have now.
+    pub healthy: BTreeSet<IpAddr>,
+    /// Every address that leads to a replica.
+    pub all: BTreeSet<IpAddr>,
+}
+
+/// The reason that a name does not lead to the ingresses.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Misdirected {
+    Missing,
+    Elsewhere(IpAddr),
+}
+
+impl Entrances {
+    /// `server` has the addresses of `server_url`.
+    pub fn of(view: &State, server: &[IpAddr]) -> Self {
+        let reported = view.replicas().filter_map(|it| view.ingress_report(it.id)).flat_map(|it| &it.addresses);
+        Self::new(&Vec::from_iter(reported.copied()), &view.funnel_addresses(), server)
+    }
+
+    fn new(reported: &[IpAddr], healthy: &[IpAddr], server: &[IpAddr]) -> Self {
+        let all: BTreeSet<_> = reported.iter().chain(server).copied().collect();
+        // Behind NAT or a load balancer, a replica only knows its private address.
+        let is_hidden = !healthy.is_empty() && !reported.iter().any(is_public) && server.iter().any(is_public);
+        let needs_public = all.iter().any(is_public);
+        let candidates = if is_hidden { server } else { healthy };
+        Self { healthy: candidates.iter().filter(|ip| !needs_public || is_public(ip)).copied().collect(), all }
+    }
+
+    /// Checks the addresses that a name resolves to.
+    pub fn check(&self, found: &[IpAddr]) -> Result<(), Misdirected> {
+        match found.iter().find(|ip| !self.all.contains(ip)) {
+            Some(other) => Err(Misdirected::Elsewhere(*other)),
+            None if found.is_empty() => Err(Misdirected::Missing),
+            None => Ok(()),
+        }
+    }
+}
+
+/// Returns true for an address that the internet can reach.
+pub fn is_public(address: &IpAddr) -> bool {
+    !is_private(*address) && !address.is_loopback()
+}
+
+/// Returns the addresses of a name that may not exist yet.
+///
+/// Its zone's servers are asked first. A resolver would cache that the name is missing, often for an hour, and the
+/// admin's browser may use the same resolver.
+pub async fn addresses(name: &str, provider: Option<&DnsProvider>) -> Vec<IpAddr> {
+    let from_zone = async {
+        let servers = match provider.filter(|provider| !provider.resolvers.is_empty()) {
+            Some(provider) => provider.resolvers.clone(),
+            None => lookup::authoritative_servers(name).await,
+        };
+        lookup::authoritative_addresses(&servers, name).await
+    };
+    match timeout(ZONE_TIMEOUT, from_zone).await {
+        Ok(Some(found)) => found,
+        _ => local_addresses(name).await,
+    }
+}
+
+/// Returns the addresses that this host resolves a name or a URL's host to.
+pub async fn local_addresses(name: &str) -> Vec<IpAddr> {
+    let found = timeout(RESOLVER_TIMEOUT, tokio::net::lookup_host((name, 443))).await;
+    found.into_iter().flatten().flatten().map(|address| address.ip()).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn ips(text: &str) -> Vec<IpAddr> {
+        text.split_whitespace().map(|ip| ip.parse().unwrap()).collect()
+    }
+
+    fn entrances(reported: &str, healthy: &str, server: &str) -> Entrances {
+        Entrances::new(&ips(reported), &ips(healthy), &ips(server))
+    }
+
+    #[test]
+    fn names_get_the_addresses_that_visitors_reach() {
+        let cases = [
+            ("203.0.113.1 203.0.113.2", "203.0.113.2", "203.0.113.1", "203.0.113.2"),
+            ("203.0.113.1 10.0.0.2", "203.0.113.1 10.0.0.2", "", "203.0.113.1"),
+            ("10.0.0.1 10.0.0.2", "10.0.0.1", "203.0.113.9", "203.0.113.9"),
+            ("10.0.0.1 10.0.0.2", "10.0.0.1", "10.0.0.2", "10.0.0.1"),
+            ("10.0.0.1", "", "203.0.113.9", ""),
+        ];
+        for (reported, healthy, server, expected) in cases {
+            let found = Vec::from_iter(entrances(reported, healthy, server).healthy);
+            assert_eq!(found, ips(expected), "{reported} / {healthy} / {server}");
+        }
+    }
+
+    #[test]
+    fn every_address_must_lead_to_a_replica() {
+        let ours = entrances("203.0.113.1 203.0.113.2", "203.0.113.1", "203.0.113.9");
+        assert_eq!(ours.check(&ips("203.0.113.2 203.0.113.9")), Ok(()));
+        assert_eq!(ours.check(&[]), Err(Misdirected::Missing));
+        let other = ips("198.51.100.7")[0];
+        assert_eq!(ours.check(&ips("203.0.113.1 198.51.100.7")), Err(Misdirected::Elsewhere(other)));
+    }
+}
