@@ -20,6 +20,7 @@ mod addresses;
 mod apikeys;
 mod apply;
 mod approvals;
+mod apps;
 mod args;
 mod audit;
 mod auth;
@@ -174,6 +175,8 @@ enum Command {
     /// FROM is a node's name, ID or address. TO is a node, a service or an IP address. Add a port to check that port,
     /// or a user to check Tailscale SSH. The command checks the name, access, online status, policy, route and client
     /// settings, and then asks FROM to ping. It reports the first cause and its fix, or the path and the latency.
+    ///
+    /// To find out why a user cannot open an application, pass the user as FROM and app:NAME as TO.
     Diagnose(diagnose::Diagnose),
     /// Show a node's network conditions and traffic, or list the most relayed nodes
     ///
@@ -185,6 +188,9 @@ enum Command {
     Services(services::Group),
     /// Manage Funnel, which publishes nodes' services on the internet
     Funnel(funnel::Group),
+    /// Publish web applications behind the tailnet's login
+    #[command(visible_alias = "app")]
+    Apps(apps::Group),
     /// Manage tailnet lock, which keeps a compromised server from adding nodes
     Lock(lock::Group),
     /// Restore or erase deleted nodes, users and services
@@ -221,8 +227,8 @@ enum Command {
     /// Make the tailnet match a file
     ///
     /// Shows a plan with its effect on access, and applies that plan after you confirm it. The file can declare
-    /// settings, the policy, users, DNS records, services, webhooks and credentials. A resource that is missing from the
-    /// file is removed only if this command created it.
+    /// settings, the policy, users, DNS records, services, applications, webhooks and credentials. A resource that is
+    /// missing from the file is removed only if this command created it.
     Apply(apply::Apply),
     /// Manage reserved addresses
     Addresses(addresses::Group),
@@ -270,7 +276,7 @@ impl Command {
 const TASKS: [(&str, &str); 7] = [
     ("Get started", "setup console join import"),
     ("People and access", "users groups policy approvals access diagnose audit scim"),
-    ("Nodes and network", "nodes preauthkeys auth dns services funnel shares connectivity addresses trash"),
+    ("Nodes and network", "nodes preauthkeys auth dns services apps funnel shares connectivity addresses trash"),
     (
         "Security and automation",
         "apply apikeys oauth-clients federated-identities id-tokens webhooks lock recordings recorder",
@@ -285,6 +291,7 @@ const EXAMPLES: &[&[&str]] = &[
     addresses::EXAMPLES,
     apikeys::EXAMPLES,
     apply::EXAMPLES,
+    apps::EXAMPLES,
     audit::EXAMPLES,
     auth::EXAMPLES,
     check::EXAMPLES,
@@ -361,6 +368,7 @@ async fn dispatch_remote(command: Command, context: &mut Context<'_>) -> Result<
         Command::Webhooks(group) => webhooks::run(context, group).await,
         Command::FederatedIdentities(group) => federated_identities::run(context, group).await,
         Command::Funnel(group) => funnel::run(context, group).await,
+        Command::Apps(group) => apps::run(context, group).await,
         Command::IdTokens(group) => id_tokens::run(context, group).await,
         Command::Audit(group) => audit::run(context, group).await,
         Command::Console(args) => console::run(context, &args).await,

@@ -29,8 +29,9 @@ const REVOKING: [&str; 16] = [
 ];
 
 /// The other actions that can take access away, depending on their values.
-const MAY_REVOKE: [&str; 27] = [
+const MAY_REVOKE: [&str; 29] = [
     "account.update",
+    "app.update",
     "federatedidentity.update",
     "lock.init",
     "lock.update",
@@ -51,6 +52,7 @@ const MAY_REVOKE: [&str; 27] = [
     "tailnet.import",
     "user.access",
     "user.end_date",
+    "user.guest",
     "user.merge",
     "user.move_provider",
     "user.review",

@@ -36,6 +36,17 @@ pub(super) enum Command {
         /// Set the user's email address, which receives the link if SMTP is configured
         #[arg(short, long, value_name = "string")]
         email: Option<String>,
+        /// Limit the user to applications; a guest cannot add nodes
+        #[arg(long, conflicts_with = "role")]
+        guest: bool,
+    },
+    /// Limit a user to applications, or make a guest a member
+    SetGuest {
+        #[arg(value_name = "USER", value_parser = identifier::parse)]
+        user: Identifier,
+        /// Make the user a member, who can add nodes
+        #[arg(long)]
+        member: bool,
     },
     /// List open invitations
     Invites,
@@ -96,8 +107,19 @@ pub(super) enum Command {
 
 pub(super) async fn run(context: &mut Context<'_>, command: Command) -> Result<(), Error> {
     match command {
-        Command::Invite { name, role, email } => {
-            invite(context, json!({"name": name, "role": role, "email": email})).await
+        Command::Invite { name, role, email, guest } => {
+            let mut body = json!({"name": name, "role": role, "email": email});
+            // Earlier releases reject the field.
+            if guest {
+                body["guest"] = true.into();
+            }
+            invite(context, body).await
+        }
+        Command::SetGuest { user, member } => {
+            let route = V1::setUserGuest.at([&id_of(context, &user).await?]);
+            let response: Value =
+                context.client()?.send("changing the user", route, &json!({"guest": !member})).await?;
+            context.show(format!("User {user} is now a {}", if member { "member" } else { "guest" }), &response)
         }
         Command::Invites => list(context).await,
         Command::Emails => emails(context).await,
@@ -148,9 +170,14 @@ async fn invite(context: &mut Context<'_>, body: Value) -> Result<(), Error> {
             _ => format!("Send this link to {}", invite.user),
         };
         let user = if invite.is_existing_user { "an existing user" } else { "a new user" };
+        let role = if invite.guest {
+            "who can only open applications".into()
+        } else {
+            format!("with the role {}", invite.role)
+        };
         context.eprintln(&sanitize(&format!(
-            "{step}. They are {user} with the role {}. The link works once, until {:.10}.",
-            invite.role, invite.expires_at
+            "{step}. They are {user} {role}. The link works once, until {:.10}.",
+            invite.expires_at
         )));
         if let Some(fingerprint) = &invite.certificate_fingerprint {
             context.eprintln(

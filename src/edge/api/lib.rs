@@ -23,6 +23,7 @@
 //! | `lock` | tailnet lock's status, and the consent to enable it |
 //! | `services` | services and their hosts |
 //! | `funnel` | enabling Funnel, its readiness and the public nodes |
+//! | [`apps`] | web applications, the users who may open them, and their tokens |
 //! | `policy` | the policy, its history, tests and explanations |
 //! | `tailnet` | settings, DNS, imports and the stream of changes |
 //! | [`tailnets`], [`usage`], [`shares`] | hosted tailnets, what they use, and the nodes that tailnets share |
@@ -52,6 +53,7 @@
 #![cfg_attr(not(test), deny(clippy::disallowed_methods))]
 
 pub mod apply;
+pub mod apps;
 mod audit;
 mod auth;
 mod cluster;
@@ -189,6 +191,10 @@ pub fn operations() -> Permitted {
         group(lock::operations(), ReadLock, AllowLockInit),
         group(services::operations(), ReadServices, ManageServices),
         group(within(Reach::Default(funnel::ONLY_DEFAULT), funnel::operations()), ReadFunnel, ManageFunnel),
+        group(within(Reach::Default(apps::ONLY_DEFAULT), apps::operations()), ReadApps, ManageApps),
+        group(within(Reach::Default(apps::ONLY_DEFAULT), apps::tokens::operations()), ReadApps, ManageApps),
+        group(apps::personal_operations(), OwnAccount, OwnAccount),
+        group(apps::tokens::own_operations(), OwnAccount, OwnAccount),
         group(settings::operations(), ReadSettings, Administer),
     ];
     groups.into_iter().collect()

@@ -55,7 +55,7 @@ pub struct Deletion {
 
 #[derive(Deserialize, JsonSchema, Serialize)]
 pub struct DeletedItem {
-    /// `node`, `user`, `service` or `tailnet`.
+    /// `node`, `user`, `service`, `app` or `tailnet`.
     pub kind: String,
     pub name: String,
     /// Selects the item in a request.
@@ -65,8 +65,8 @@ pub struct DeletedItem {
 
 #[derive(Deserialize, JsonSchema)]
 struct TrashTargets {
-    /// Deletion IDs, names, or any of `node:ID`, `node:NAME`, `user:ID`, `user:NAME`, `svc:NAME`, `tailnet:ID` and
-    /// `tailnet:NAME`. A user includes the nodes that were deleted with them.
+    /// Deletion IDs, names, or any of `node:ID`, `node:NAME`, `user:ID`, `user:NAME`, `svc:NAME`, `app:NAME`,
+    /// `tailnet:ID` and `tailnet:NAME`. A user includes the nodes that were deleted with them.
     #[schemars(length(min = 1, max = MAX_TARGETS))]
     targets: Vec<String>,
 }

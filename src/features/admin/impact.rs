@@ -7,6 +7,7 @@ use ipnet::IpNet;
 use quorumscale_config::duration::display_prometheus;
 use quorumscale_dns::ExtraRecord;
 use quorumscale_policy::{PolicyView, mentions};
+use quorumscale_state::apps::{self, App, Target, TargetHost};
 use quorumscale_state::people::assets::{Asset, AssetId};
 use quorumscale_state::people::{chain, local_user, offboarding, operators, suspension};
 use quorumscale_state::{
@@ -41,7 +42,7 @@ pub struct Dns<'a> {
 }
 
 /// `targets` are `node:ID`, `user:ID`, `access:ID`, `reset:ID`, `name:ID:NEW`, `address:ID:NEW`, `svc:NAME`,
-/// `domain` or a credential.
+/// `app:NAME`, `domain` or a credential.
 pub fn of(view: &State, policy: &PolicyView, dns: &Dns, targets: &[String]) -> Result<Impact, OperationError> {
     let mut change = Change::default();
     for target in targets.iter().collect::<BTreeSet<_>>() {
@@ -60,6 +61,7 @@ struct Change<'v> {
     nodes: BTreeMap<NodeId, &'v Node>,
     users: Vec<&'v User>,
     services: Vec<&'v Service>,
+    apps: Vec<&'v App>,
     renames_domain: bool,
     /// The nodes that would get another name.
     renamed: BTreeSet<NodeId>,
@@ -98,6 +100,7 @@ impl<'v> Change<'v> {
             Some(("api-key" | "oauth-client" | "federated-identity", _)) => {
                 self.revoked.push(AssetId::credential(target)?)
             }
+            Some(("app", _)) => self.apps.push(apps::by_name(view, target)?),
             Some(("session", id)) => self.revoked.push(AssetId::Session(id.into())),
             None if target == "domain" => self.renames_domain = true,
             _ => self.services.push(view.service(target)?),
@@ -111,13 +114,14 @@ impl<'v> Change<'v> {
             self.credentials(view),
             self.routes(view, policy, dns),
             self.hosted(view),
+            self.applications(view),
             self.lock_keys(view),
             self.shares(view),
             self.names(view),
             self.policy(view),
         ];
         let is_kept = self.nodes.values().any(|node| !node.ephemeral && !node.ingress)
-            || self.users.len() + self.services.len() > 0;
+            || self.users.len() + self.services.len() + self.apps.len() > 0;
         let retention = Some(trash::limits(view).retention).filter(|time| is_kept && !time.is_zero());
         Impact {
             consequences: parts.into_iter().flatten().flatten().collect(),
@@ -292,6 +296,22 @@ impl<'v> Change<'v> {
         ]
     }
 
+    fn applications(&self, view: &State) -> Vec<Option<String>> {
+        let is_lost = |target: &Target| match &target.host {
+            TargetHost::Service { name, .. } if self.services.iter().any(|it| it.name == *name) => true,
+            _ => target.nodes(view).is_ok_and(|nodes| !nodes.iter().any(|node| self.remains(*node))),
+        };
+        let affected = apps::all(view).filter(|app| app.spec.targets.iter().any(is_lost));
+        let (lost, kept): (Vec<_>, Vec<_>) = affected.partition(|app| app.spec.targets.iter().all(is_lost));
+        let tokens = apps::tokens::all(view).filter(|token| self.apps.iter().any(|app| app.id == token.app)).count();
+        vec![
+            listing("Visitors can no longer open", self.apps.iter().map(|app| &app.spec.domain)),
+            (tokens > 0).then(|| format!("Permanently revokes {}.", count(tokens, "application token"))),
+            listing("These applications lose their last target", lost.iter().map(|app| app.name.label())),
+            listing("These applications lose a target", kept.iter().map(|app| app.name.label())),
+        ]
+    }
+
     fn shares(&self, view: &State) -> Vec<Option<String>> {
         let sent = view.shares().filter_map(|share| self.nodes.get(&share.terms.node)).map(|node| &node.given_name);
         let is_deleted = |user| self.users.iter().any(|deleted| deleted.id == user);
@@ -361,6 +381,7 @@ impl<'v> Change<'v> {
                 own.iter().for_each(|tag| _ = tags.remove(tag));
             }
         }
+        names.extend(self.apps.iter().map(|app| app.name.to_string()));
         let addresses = self.addresses().into_iter();
         names.extend(addresses.flat_map(|address| [address.to_string(), IpNet::from(address).to_string()]));
         names.extend(tags.iter().map(ToString::to_string).chain(

@@ -41,6 +41,9 @@ pub struct UserInvite {
     pub user: String,
     pub email: String,
     pub role: String,
+    /// Whether the user is limited to applications. Absent if false.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub guest: bool,
     /// Whether the user existed before this invitation, so that the link gives access to their nodes.
     pub is_existing_user: bool,
     /// The link, which only the response to its creation contains.
@@ -83,6 +86,7 @@ pub fn get(options: &Options, view: &View, id: &str) -> Result<UserInvite, Opera
         user: user.name.clone(),
         email: user.email.clone(),
         role: user.access.role.name().into(),
+        guest: quorumscale_state::people::is_guest(view, user.id),
         is_existing_user: user.created < invite.created,
         url: None,
         certificate_fingerprint: None,

@@ -14,6 +14,7 @@ pub mod accounts;
 pub mod addresses;
 pub mod adoption;
 pub mod api_keys;
+pub mod apps;
 pub mod attributes;
 mod audit;
 pub mod auth;

@@ -26,6 +26,7 @@ pub enum Resource {
     /// A user's name and role, and whether an admin disabled them.
     User(UserId),
     DnsRecords,
+    App(String),
 }
 
 /// The revision that the author of a write read.
@@ -54,6 +55,7 @@ impl Resource {
             Self::LogStream => state.log_stream().map(|stream| digest(&stream.config)),
             Self::FunnelDomains => Some(digest(&Vec::from_iter(funnel_domains::all(state)))),
             Self::User(id) => state.user(*id).map(|user| digest(&(&user.name, user.access.role, user.suspended))),
+            Self::App(name) => crate::apps::by_name(state, name).map(|app| digest(&(app.id, &app.spec))),
             Self::DnsRecords => Some(digest(&state.dns().records)),
             Self::Trash => {
                 let items: Vec<_> = state.tables.trash.iter().map(|(key, item)| (*key, item.deleted)).collect();
@@ -78,6 +80,7 @@ impl Resource {
             Self::FunnelDomains => "the Funnel domains".into(),
             Self::Trash => "the trash".into(),
             Self::User(id) => format!("user {id}"),
+            Self::App(name) => format!("the application {name}"),
             Self::DnsRecords => "the DNS records".into(),
         })
     }

@@ -35,6 +35,7 @@ fn resource(operation: &str, id: &str) -> Option<Resource> {
             let prefix = ServiceName::PREFIX;
             Resource::Service(format!("{prefix}{}", id.strip_prefix(prefix).unwrap_or(id)))
         }
+        "getApp" | "updateApp" | "deleteApp" => Resource::App(id.into()),
         "getWebhook" | "updateWebhook" | "deleteWebhook" => Resource::Webhook(number),
         "getKey" | "updateKey" | "deleteKey" => Resource::Client(id.into()),
         "getLogStreamingConfiguration" | "setLogStreamingConfiguration" => Resource::LogStream,

@@ -36,6 +36,9 @@ pub struct UserRole {
     pub disabled_by_admin: bool,
     /// The groups at the identity provider, as policies name them.
     pub groups: Vec<String>,
+    /// Whether the user is limited to applications. Absent if false.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub guest: bool,
     pub id: String,
     /// Why the user is disabled, if their identity provider has not rejected them but no longer confirms them.
     pub lapse: Option<String>,

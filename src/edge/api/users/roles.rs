@@ -39,6 +39,7 @@ pub(super) fn render(view: &quorumscale_state::State, user: &User) -> types::Use
         disabled_by_admin: user.suspended
             && directory::user(view, user.id).is_none_or(|it| !it.content.was_disabled_here),
         groups: user.access.groups.iter().cloned().collect(),
+        guest: quorumscale_state::people::is_guest(view, user.id),
         id: user.id.to_string(),
         lapse: view.lapse(user.id).map(|lapse| lapse.to_string()),
         login_deadline: view.login_deadline(user.id).map(|deadline| deadline.to_string()),

@@ -81,6 +81,8 @@ permissions! {
     ManageServices      ALL    ALL      NO       NO      Some("services"),               "change services, or approve their hosts";
     ReadFunnel          ALL    ALL      ALL      NO      None,                           "view Funnel's status and its public nodes";
     ManageFunnel        ALL    NO       NO       NO      None,                           "enable or disable Funnel";
+    ReadApps            ALL    ALL      ALL      NO      None,                           "view applications, their users and their tokens";
+    ManageApps          ALL    NO       NO       NO      None,                           "publish or change applications, or manage guests or other users' tokens";
     ReadDns             ALL    ALL      ALL      NO      Some("dns:read"),               "view name servers, search domains or MagicDNS";
     ManageDns           ALL    ALL      NO       NO      Some("dns"),                    "change name servers, search domains or MagicDNS";
     ManageNetwork       ALL    ALL      NO       NO      None,                           "change DNS, addresses or their settings";

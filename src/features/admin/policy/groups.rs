@@ -10,6 +10,7 @@ use jsonc_parser::cst::{CstArray, CstRootNode};
 use quorumscale_cluster::WriteContext;
 use quorumscale_config::key;
 use quorumscale_policy::{user_meant_by, user_named};
+use quorumscale_state::apps::AppName;
 use quorumscale_state::people::access::RequestStatus;
 use quorumscale_state::people::{access, directory};
 use quorumscale_state::{State as View, Time, User, policy_names};
@@ -248,10 +249,13 @@ fn rewrite(
     Ok((text, changed))
 }
 
-fn changes_meanings(view: &View, text: &str) -> bool {
+/// Returns true if saving a text would bring back what its names meant in an earlier version.
+pub(crate) fn changes_meanings(view: &View, text: &str) -> bool {
     let saved = policy_names::for_text(view, text);
     let meant = |state: &View, name: &str| user_meant_by(state, name).map(|user| user.id);
-    policy_names::differing(view, &saved).iter().any(|name| meant(view, name) != meant(&saved, name))
+    policy_names::differing(view, &saved)
+        .iter()
+        .any(|name| name.starts_with(AppName::PREFIX) || meant(view, name) != meant(&saved, name))
 }
 
 impl GroupChange {
@@ -306,7 +310,7 @@ impl GroupChange {
 }
 
 /// Returns a name that means only this user in a policy.
-fn entry_for(view: &View, user: &User) -> Option<String> {
+pub(crate) fn entry_for(view: &View, user: &User) -> Option<String> {
     let is_unique = |name: &&String| user_meant_by(view, name).is_some_and(|found| found.id == user.id);
     // At a provider, someone else can choose the same name later.
     let name = [&user.email]

@@ -110,6 +110,11 @@ impl Target {
         Ok(self.locate(state)?.0.into_iter().map(|ip| SocketAddr::new(ip, self.port)).collect())
     }
 
+    /// Returns the nodes that serve the target or route to it.
+    pub fn nodes(&self, state: &State) -> Result<Vec<NodeId>, TargetProblem> {
+        Ok(self.locate(state)?.1)
+    }
+
     /// Returns the target's addresses, and the nodes that accept or forward packets for them. Neither list is empty.
     fn locate(&self, state: &State) -> Result<(Vec<IpAddr>, Vec<NodeId>), TargetProblem> {
         let (addresses, mut nodes, problem): (Vec<IpAddr>, Vec<NodeId>, _) = match &self.host {
@@ -170,7 +175,7 @@ pub fn open_ports(state: &State, node: &Node) -> BTreeSet<SocketAddr> {
 
 /// Returns the nodes that have any [`open_ports`].
 pub fn target_nodes(state: &State) -> BTreeSet<NodeId> {
-    targets(state).filter_map(|target| target.locate(state).ok()).flat_map(|(_, nodes)| nodes).collect()
+    targets(state).filter_map(|target| target.nodes(state).ok()).flatten().collect()
 }
 
 /// Returns the addresses other than a node's own that an ingress reaches through it, as sorted host routes.

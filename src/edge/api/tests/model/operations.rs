@@ -11,6 +11,7 @@ type Rules = [(Role, &'static str, &'static str)];
 #[rustfmt::skip]
 const V1: &Rules = &[
     (Member, "", "wakeNode \
+        listOwnApps listOwnAppTokens createOwnAppToken revokeOwnAppToken \
         getAccount addSignInMethod removeSignInMethod endOwnSession linkAccount getOwnLogin \
         approveOwnLogin listReachable listOwnAccessRequests requestAccess withdrawAccessRequest \
         getConsoleSession signOut listUsers listPreAuthKeys searchPreAuthKeys createPreAuthKey \
@@ -19,6 +20,7 @@ const V1: &Rules = &[
         listPendingAuth listInbox getLoginServer isLockEnabled diagnose getNodeConnectivity"),
     (Auditor, "", "listFunnelDomains \
         listAbsentNodes \
+        listApps getApp listAppUsers listUserApps listAppTokens \
         listGroups \
         getHttps \
         listAccessRequests listOrphans listUserAssets listScimConnections \
@@ -38,6 +40,7 @@ const V1: &Rules = &[
         removeNameservers setBaseDomain changeSettings"),
     (Admin, "", "setFunnelDomain deleteFunnelDomain \
         previewShare \
+        createApp updateApp deleteApp setUserGuest createAppToken revokeAppToken \
         enableHttps disableHttps listEmails adoptCredential grantAccess \
         listUserInvites inviteUser revokeUserInvite approveAccessRequest closeAccessRequest offboardUser \
         mergeUser moveProvider previewSettings revokeApiKeyChain setUserEndDate connectScim disconnectScim \

@@ -10,6 +10,8 @@ export const CATEGORIES = {
   account: ["Accounts", "user"],
   addresses: ["Addresses", "globe"],
   apikey: ["API keys", "key"],
+  apptoken: ["Application tokens", "key"],
+  app: ["Applications", "globe"],
   preauthkey: ["Auth keys", "key"],
   backup: ["Backups", "database"],
   secret: ["Cluster secret", "lock"],
