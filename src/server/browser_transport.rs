@@ -1,7 +1,7 @@
 //! Keeps passwords and sessions off plain HTTP, and binds cookies to their host over HTTPS.
 //!
-//! This is the only code that sees the `__Host-` prefix. It keeps a sibling domain, such as a node with a Funnel name,
-//! and anyone who can alter plain HTTP from planting a cookie.
+//! No other code on this listener sees the `__Host-` prefix. It keeps a sibling domain, such as a node with a Funnel
+//! name, and anyone who can alter plain HTTP from planting a cookie.
 //!
 //! The rules protect the sender of a request, so its headers are believed even if it isn't a trusted proxy.
 
@@ -15,6 +15,7 @@ use http::{HeaderMap, HeaderValue, StatusCode};
 use quorumscale_api::declarations::{ACCOUNT_ROOT, OUTAGE_COOKIE, SIGN_IN_PATH};
 use quorumscale_config::ServerUrl;
 use quorumscale_control::{ViaFormerUrl, ViaTls};
+use quorumscale_operations::app_sign_in;
 use quorumscale_operations::session::COOKIE as SESSION_COOKIE;
 use quorumscale_util::live::Live;
 use quorumscale_web::{HttpsLocation, is_loopback_host};
@@ -24,7 +25,8 @@ const HOST_PREFIX: &str = "__Host-";
 const OURS: &str = "quorumscale_";
 const FORWARDED_PROTO: &str = "x-forwarded-proto";
 /// The pages that lead to a sign-in.
-const CONSOLE_PAGES: [&str; 4] = ["/console", "/console/", "/console/login", "/console/login/test"];
+const CONSOLE_PAGES: [&str; 5] =
+    ["/console", "/console/", "/console/login", "/console/login/test", app_sign_in::SIGN_IN_PATH];
 /// Clients request these paths at a high rate, and without cookies.
 const CLIENT_PATHS: [&str; 3] = ["/key", "/ts2021", "/derp"];
 

@@ -6,6 +6,7 @@
 //! | `/register/tailnet/{auth_id}` | Moving a pending login to another tailnet |
 //! | `/oidc/callback`, `/register/confirm/{auth_id}` | Completing an OIDC login |
 //! | `/console/login` | Signing in to the web console through the provider |
+//! | `/apps/signin` | Signing in to a published application |
 //! | `/admin` | A redirect to the pending approvals, or instructions if the console is off |
 //! | `/`, `/apple`, `/apple/{platform}`, `/windows` | Client setup |
 //! | `/t/{tailnet}` | A hosted tailnet's login address, and its client setup |
@@ -18,6 +19,7 @@
 #![forbid(unsafe_code)]
 #![cfg_attr(not(test), deny(clippy::disallowed_methods))]
 
+mod apps;
 mod client_setup;
 mod health;
 mod home;

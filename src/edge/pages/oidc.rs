@@ -5,7 +5,7 @@
 //! can serve any of these steps.
 
 use super::login::{expiry_text, node_details, now, show_decided};
-use super::{Options, registered, ssh_check};
+use super::{Options, apps, registered, ssh_check};
 use axum::body::Body;
 use axum::extract::{Extension, Path, RawQuery};
 use axum::http::header::{CACHE_CONTROL, HOST, LOCATION, SET_COOKIE};
@@ -35,6 +35,7 @@ pub fn redirect(options: &Options, purpose: LoginPurpose) -> Option<Response> {
         LoginPurpose::Registration(id) | LoginPurpose::SshSession(id) if super::login::has_accounts(options) => {
             Some(format!("{}#/approve/{id}", options.cluster.view().console_path()))
         }
+        LoginPurpose::Application(request) => apps::account_page(options, request),
         _ => None,
     };
     choose(&oidc.begin(&purpose), oidc.has_several_providers(), built_in)
@@ -98,7 +99,7 @@ fn test_report(rows: &[(&str, String)]) -> Response {
 }
 
 /// Returns a 302 redirect, or `None` if `location` is not a valid header value.
-fn redirect_to(location: &str) -> Option<Response> {
+pub fn redirect_to(location: &str) -> Option<Response> {
     let location = HeaderValue::from_bytes(location.as_bytes()).ok()?;
     let mut response = StatusCode::FOUND.into_response();
     response.headers_mut().insert(LOCATION, location);
@@ -168,8 +169,10 @@ pub async fn callback(
         cookies: &cookies(&headers),
         ip,
     };
+    let purpose = oidc.purpose(params.state);
+    let is_sign_in = matches!(purpose, Some(LoginPurpose::Console(_) | LoginPurpose::Application(_)));
     // The provider has a plain `server_url`, whereas the sign-in began over HTTPS, and its cookie is only sent there.
-    if let Some(response) = https.filter(|_| oidc.is_for_console(params.state)).and_then(|it| redirect_to(&it.0.0)) {
+    if let Some(response) = https.filter(|_| is_sign_in).and_then(|it| redirect_to(&it.0.0)) {
         return response;
     }
     let retry = |error: &LoginError| offer_retry(oidc.retry(&params, error)?, params.error);
@@ -183,8 +186,12 @@ pub async fn callback(
     }
     match oidc.finish(&params).await {
         Ok(outcome) => show_outcome(&options, outcome).await,
-        Err(error) => retry(&error).unwrap_or_else(|| {
-            if oidc.is_for_console(params.state) { console_refusal(&error) } else { refusal(&error) }
+        Err(error) => retry(&error).unwrap_or_else(|| match &purpose {
+            Some(LoginPurpose::Console(_)) => console_refusal(&error),
+            Some(LoginPurpose::Application(request)) => {
+                sign_in_refusal(&error).action(&request.url(""), "Try again").into_response()
+            }
+            _ => refusal(&error),
         }),
     }
 }
@@ -228,6 +235,12 @@ async fn show_outcome(options: &Options, outcome: CallbackOutcome) -> Response {
             let page = login.map(|id| format!("#/approve/{id}")).unwrap_or_default();
             let mut response =
                 redirect_to(&format!("{}{page}", options.cluster.view().console_path())).unwrap_or_default();
+            set_cookie(&mut response, &cookie);
+            response
+        }
+        CallbackOutcome::Returning { cookie, request } => {
+            let mut response = apps::finish(options, &options.cluster.view(), &request, &cookie.value)
+                .unwrap_or_else(|| error_page(StatusCode::FORBIDDEN, "Your session has ended. Sign in again."));
             set_cookie(&mut response, &cookie);
             response
         }
@@ -343,8 +356,12 @@ fn refusal(error: &LoginError) -> Response {
 const ASK_TO_ENABLE: &str = "To regain access, ask an administrator to enable it.";
 const TO_CONSOLE: &str = "Go to the console";
 
-/// Returns the error page for a failed console sign-in.
 fn console_refusal(error: &LoginError) -> Response {
+    sign_in_refusal(error).link("/console/", TO_CONSOLE).into_response()
+}
+
+/// Returns the error page for a failed sign-in to the console or an application.
+fn sign_in_refusal(error: &LoginError) -> Page {
     const RETRY: &str = "Sign in again.";
     let (status, remedy) = match error {
         LoginError::NotAllowed(AccessDenied::Suspended) => (StatusCode::FORBIDDEN, ASK_TO_ENABLE),
@@ -368,7 +385,7 @@ fn console_refusal(error: &LoginError) -> Response {
         LoginError::Gone => "this sign-in attempt has expired".to_owned(),
         other => other.to_string(),
     };
-    error::page(status, &with_remedy(&reason, remedy)).link("/console/", TO_CONSOLE).into_response()
+    error::page(status, &with_remedy(&reason, remedy))
 }
 
 /// Turns a lowercase error message into a sentence and appends the remedy.

@@ -7,6 +7,7 @@ use axum::middleware::{Next, from_fn_with_state};
 use axum::response::Response;
 use quorumscale_cluster::Cluster;
 use quorumscale_limits::{FailureLimiter, Limits, SourceNetwork};
+use quorumscale_operations::app_sign_in::SIGN_IN_PATH;
 #[allow(clippy::disallowed_types, reason = "runs before a tailnet is selected")]
 use quorumscale_state::tailnets::AcrossTailnets;
 use quorumscale_state::tailnets::Claim;
@@ -24,12 +25,14 @@ struct PageLimiter {
     /// Limits requests for pending logins and SSH checks. The budget is separate so that a client that guesses IDs
     /// cannot lock others behind the same address out of valid links.
     waiting: FailureLimiter,
+    /// Limits sign-ins to applications.
+    sign_ins: FailureLimiter,
 }
 
-/// Applies the rate limit to the login and SSH check pages.
+/// Applies the rate limit to the pages for logins, SSH checks and applications.
 pub fn limited<S: Clone + Send + Sync + 'static>(pages: Router<S>, cluster: Cluster, limits: Limits) -> Router<S> {
     let budget = || FailureLimiter::new(limits.lookups_per_minute);
-    let limiter = Arc::new(PageLimiter { cluster, unknown: budget(), waiting: budget() });
+    let limiter = Arc::new(PageLimiter { cluster, unknown: budget(), waiting: budget(), sign_ins: budget() });
     pages.layer(from_fn_with_state(limiter, count))
 }
 
@@ -50,6 +53,9 @@ async fn count(State(pages): State<Arc<PageLimiter>>, request: Request, next: Ne
 impl PageLimiter {
     /// Returns the budget to charge for the request, or `None` if the local state is enough to serve it.
     fn budget(&self, request: &Request) -> Option<&FailureLimiter> {
+        if request.uri().path() == SIGN_IN_PATH {
+            return Some(&self.sign_ins);
+        }
         let id: AuthId = request.uri().path().rsplit('/').next()?.parse().ok()?;
         if request.uri().query() == Some("state") {
             return None;

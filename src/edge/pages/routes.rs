@@ -1,6 +1,6 @@
 //! Declares every page. The router is built from this list, so a page gets its limits without asking for them.
 
-use crate::{Options, client_setup, health, home, icon, login, oidc, page_limiter, tailnet};
+use crate::{Options, apps, client_setup, health, home, icon, login, oidc, page_limiter, tailnet};
 use axum::extract::{Request, State};
 use axum::middleware::{Next, from_fn_with_state};
 use axum::response::Response;
@@ -9,6 +9,7 @@ use axum::{Json, Router};
 use quorumscale_api::types::VersionInfo;
 use quorumscale_cluster::Cluster;
 use quorumscale_limits::{RequestLimiter, RequestLimits, SourceNetwork};
+use quorumscale_operations::app_sign_in::SIGN_IN_PATH;
 use quorumscale_operations::audit::Audit;
 use quorumscale_web::{ClientIp, error, hosts, no_foreign_origin};
 use std::sync::Arc;
@@ -20,7 +21,7 @@ const PER_ADDRESS: RequestLimits = RequestLimits { per_minute: 30_000, concurren
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Group {
     Static,
-    /// The pages behind a login link.
+    /// The pages behind a login link, and the sign-in to applications.
     Login,
     /// The return from the identity provider.
     Provider,
@@ -57,6 +58,7 @@ pub fn declared() -> Vec<Declaration> {
         ("/register/{auth_id}", Login, READS, get(login::register)),
         ("/auth/{auth_id}", Login, READS, get(login::check)),
         ("/register/tailnet/{auth_id}", Login, MOVE, post(tailnet::choose)),
+        (SIGN_IN_PATH, Login, READS, get(apps::sign_in)),
         ("/oidc/callback", Provider, CALLBACK, get(oidc::callback)),
         ("/oidc/callback/{tailnet}", Provider, CALLBACK, get(oidc::callback)),
         (

@@ -2,7 +2,7 @@
 //! resources.
 
 use axum::http::{HeaderValue, StatusCode, header};
-use axum::response::{Html, IntoResponse, Response};
+use axum::response::{IntoResponse, Response};
 use base64::Engine;
 use sha2::{Digest, Sha256};
 use std::fmt::Write;
@@ -118,10 +118,9 @@ impl Page {
         self.body.push_str(html);
         self
     }
-}
 
-impl IntoResponse for Page {
-    fn into_response(self) -> Response {
+    /// Returns the document with its status and headers.
+    pub fn render(self) -> Response<String> {
         let watch = self.watch.map(|state| format!(" data-state=\"{state}\"")).unwrap_or_default();
         let (style, script) = ([STYLE, self.own.0].concat(), [SCRIPT, self.own.1].concat());
         let html = format!(
@@ -134,8 +133,10 @@ impl IntoResponse for Page {
             escape(&self.title),
             self.body
         );
-        let mut response = (self.status, Html(html)).into_response();
+        let mut response = Response::new(html);
+        *response.status_mut() = self.status;
         let headers = response.headers_mut();
+        headers.insert(header::CONTENT_TYPE, HeaderValue::from_static("text/html; charset=utf-8"));
         headers.insert(header::CONTENT_SECURITY_POLICY, policy(&style, &script, self.has_form));
         if self.has_form {
             // With `no-referrer`, the browser would submit the form with `Origin: null`.
@@ -146,6 +147,12 @@ impl IntoResponse for Page {
             headers.insert(header::RETRY_AFTER, HeaderValue::from_static("5"));
         }
         response
+    }
+}
+
+impl IntoResponse for Page {
+    fn into_response(self) -> Response {
+        self.render().map(Into::into)
     }
 }
 

@@ -8,7 +8,7 @@
 //! | Module | Contents |
 //! |---|---|
 //! | `login`, `error` | the steps of a login, and their errors |
-//! | `seal`, `used_attempts` | the encrypted state that the browser carries, and replay protection |
+//! | `used_attempts` | replay protection for the encrypted state that the browser carries |
 //! | `provider`, `grant_error` | discovery, the token endpoint, signing keys and user information |
 //! | `claims` | the user's profile and groups in a token that `quorumscale-jwt` has verified |
 //! | `access_rules` | the `allowed_*` lists |
@@ -48,7 +48,6 @@ mod refresh;
 mod refresh_health;
 mod refusals;
 mod role_review;
-mod seal;
 mod stored_names;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;
@@ -69,10 +68,10 @@ use quorumscale_cluster::crashes::spawn_restarting;
 use quorumscale_config::{ClientSecret, WhenUnavailable};
 use quorumscale_jwt::excerpt;
 use quorumscale_limits::{FailureLimiter, Limits};
+use quorumscale_operations::seal::{self, StateSealer};
 use quorumscale_policy::CompiledPolicies;
 use quorumscale_util::live::Live;
 use quorumscale_util::sensitive::Sensitive;
-use seal::StateSealer;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;

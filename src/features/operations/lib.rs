@@ -2,11 +2,13 @@
 
 #![forbid(unsafe_code)]
 
+pub mod app_sign_in;
 pub mod audit;
 pub mod first_use;
 pub mod id_token;
 pub mod login;
 pub mod providers;
 pub mod public_address;
+pub mod seal;
 pub mod secret;
 pub mod session;

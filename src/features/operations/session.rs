@@ -1,11 +1,14 @@
-//! Starts console sessions.
+//! Starts, finds and ends console sessions.
 
 use crate::secret::NewKey;
 use quorumscale_cluster::{Cluster, WriteContext, WriteError};
 use quorumscale_state::{
-    Command, ConsoleSession, ConsoleSessionKind, Done, Issuer, Role, SecretHash, State, Time, UserId, key_parts,
+    Actor, AuditAuthor, Command, ConsoleSession, ConsoleSessionKind, Done, Issuer, Origin, Refused, Role, SecretHash,
+    State, Time, UserId, key_parts,
 };
 use quorumscale_util::sensitive::Sensitive;
+use std::net::IpAddr;
+use std::sync::Arc;
 use std::time::Duration;
 
 /// The prefix of session and link secrets.
@@ -57,9 +60,34 @@ impl NewSession {
 
 /// Returns the current role of the session in a [`COOKIE`]. The view may be stale, so this must not authorize a change.
 pub fn role(view: &State, cookie: &str, now: Time) -> Option<Role> {
+    view.session_authority(find(view, cookie)?, now).map(|authority| authority.role)
+}
+
+/// Returns the session in a [`COOKIE`], without checking that it is still valid.
+pub fn find<'v>(view: &'v State, cookie: &str) -> Option<&'v Arc<ConsoleSession>> {
     let (id, secret) = cookie.strip_prefix(SESSION_PREFIX).and_then(key_parts)?;
-    let session = view.console_session(id).filter(|it| it.hash == SecretHash::of(secret) && !it.is_link())?;
-    view.session_authority(session, now).map(|authority| authority.role)
+    view.console_session(id).filter(|it| it.hash == SecretHash::of(secret) && !it.is_link())
+}
+
+/// Returns the user of a valid session. One that began with a link or an API key has none, because its holder hasn't
+/// proved who they are.
+pub fn user(view: &State, id: &str, now: Time) -> Option<UserId> {
+    let session = view.console_session(id)?;
+    let ConsoleSessionKind::Member(user) = session.kind else { return None };
+    view.session_authority(session, now).map(|_| user)
+}
+
+/// Ends a user's session at their own request. It is not an error if the session has already ended.
+pub async fn sign_out(cluster: &Cluster, id: &str, ip: IpAddr) -> Result<(), WriteError> {
+    let view = cluster.view_for_write(|view| view.console_session(id).is_some()).await?;
+    let Some(session) = view.console_session(id) else { return Ok(()) };
+    let actor = if let ConsoleSessionKind::Member(user) = session.kind { Some(Actor::Member(user)) } else { None };
+    let origin = Origin { actor, ..Origin::new(format!("{} (console session {id})", session.owner), ip.to_string()) };
+    let cluster = cluster.acting_as(AuditAuthor::Session);
+    match cluster.submit(origin.into(), Command::EndConsoleSession { id: id.into() }).await {
+        Ok(_) | Err(WriteError::Refused(Refused::ConsoleSessionNotFound)) => Ok(()),
+        Err(error) => Err(error),
+    }
 }
 
 /// Starts a session for a user who logged in through the identity provider, and returns the value for [`COOKIE`].

@@ -10,7 +10,9 @@ use quorumscale_util::sensitive::Sensitive;
 use ring::digest::{SHA256, digest};
 use ring::rand::SystemRandom;
 use ring::rsa::PublicKeyComponents;
-use ring::signature::{ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair, KeyPair, RSA_PKCS1_SHA256, RsaKeyPair};
+use ring::signature::{
+    ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair, Ed25519KeyPair, KeyPair, RSA_PKCS1_SHA256, RsaKeyPair,
+};
 use serde_json::{Value, json};
 
 /// The buffer size for an encoded RSA key. A 2048-bit key takes about 1,220 bytes.
@@ -25,6 +27,7 @@ pub struct SigningKey {
 enum Pair {
     Rsa(RsaKeyPair),
     Ecdsa(EcdsaKeyPair),
+    Ed25519(Ed25519KeyPair),
 }
 
 /// An error from the cryptography libraries.
@@ -62,9 +65,17 @@ impl SigningKey {
     pub fn from_pkcs8(pkcs8: &[u8]) -> Result<Self, SigningError> {
         let ecdsa = || EcdsaKeyPair::from_pkcs8(&ECDSA_P256_SHA256_FIXED_SIGNING, pkcs8, &SystemRandom::new());
         let pair = RsaKeyPair::from_pkcs8(pkcs8).map(Pair::Rsa).or_else(|_| ecdsa().map(Pair::Ecdsa));
-        let pair = pair.map_err(|_| SigningError::InvalidKey)?;
+        pair.map(Self::new).map_err(|_| SigningError::InvalidKey)
+    }
+
+    /// Derives an EdDSA key from a secret, so that everyone who has the secret gets the same key.
+    pub fn from_seed(seed: &[u8; 32]) -> Self {
+        Self::new(Pair::Ed25519(Ed25519KeyPair::from_seed_unchecked(seed).expect("any 32 bytes are a seed")))
+    }
+
+    fn new(pair: Pair) -> Self {
         let id = BASE64.encode(digest(&SHA256, pair.public_parameters().to_string().as_bytes()));
-        Ok(Self { pair, id })
+        Self { pair, id }
     }
 
     /// Returns the key's ID, which is its thumbprint (RFC 7638).
@@ -77,6 +88,7 @@ impl SigningKey {
         match self.pair {
             Pair::Rsa(_) => "RS256",
             Pair::Ecdsa(_) => "ES256",
+            Pair::Ed25519(_) => "EdDSA",
         }
     }
 
@@ -100,6 +112,7 @@ impl SigningKey {
                 pair.sign(&RSA_PKCS1_SHA256, &random, signed.as_bytes(), &mut signature).map(|()| signature)
             }
             Pair::Ecdsa(pair) => pair.sign(&random, signed.as_bytes()).map(|signature| signature.as_ref().to_vec()),
+            Pair::Ed25519(pair) => Ok(pair.sign(signed.as_bytes()).as_ref().to_vec()),
         };
         Ok(format!("{signed}.{}", BASE64.encode(signature.map_err(|_| SigningError::Sign)?)))
     }
@@ -118,6 +131,7 @@ impl Pair {
                 let (x, y) = pair.public_key().as_ref()[1..].split_at(32);
                 json!({"crv": "P-256", "kty": "EC", "x": BASE64.encode(x), "y": BASE64.encode(y)})
             }
+            Self::Ed25519(pair) => json!({"crv": "Ed25519", "kty": "OKP", "x": BASE64.encode(pair.public_key())}),
         }
     }
 }
@@ -137,5 +151,16 @@ mod tests {
             assert_eq!(keys.verify(&token, |name| name == algorithm).unwrap(), br#"{"sub":"7"}"#);
         }
         assert_eq!(SigningKey::from_pkcs8(b"not a key").err(), Some(SigningError::InvalidKey));
+    }
+
+    /// The key and its thumbprint are those of RFC 8037, appendix A.
+    #[test]
+    fn seed_determines_the_key() {
+        let seed = BASE64.decode("nWGxne_9WmC6hEr0kuwsxERJxWl7MmkZcDusAxyuf2A").unwrap();
+        let key = SigningKey::from_seed(&seed.try_into().unwrap());
+        assert_eq!(key.id(), "kPrK_qmxVWaYVA9wwBF6Iuo3vVzz7TxHCTwXBygrS4k");
+        let keys = KeySet::parse(json!({"keys": [key.public_jwk()]}).to_string().as_bytes()).unwrap();
+        let token = key.sign(&json!({"sub": "7"})).unwrap();
+        assert_eq!(keys.verify(&token, |name| name == "EdDSA").unwrap(), br#"{"sub":"7"}"#);
     }
 }

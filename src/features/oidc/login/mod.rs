@@ -54,6 +54,7 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64;
 use quorumscale_cluster::{Cluster, WriteContext, WriteError};
 use quorumscale_config::Pkce;
 use quorumscale_limits::SourceNetwork;
+use quorumscale_operations::app_sign_in::SignInRequest;
 use quorumscale_operations::login::Approval;
 use quorumscale_state::{
     AuditAuthor, AuthId, Command, Done, LoginDecision, NodeId, Origin, Owner, PendingLogin, RefreshToken, Refused,
@@ -81,6 +82,9 @@ pub enum LoginPurpose {
     /// Signs in to the console, and optionally opens a machine's pending login there.
     #[serde(rename = "c")]
     Console(Option<AuthId>),
+    /// Starts the same session, and then returns to an application.
+    #[serde(rename = "a")]
+    Application(SignInRequest),
 }
 
 /// A cookie to set in the response.
@@ -133,6 +137,8 @@ pub enum CallbackOutcome {
         /// A machine's pending login to show first.
         login: Option<AuthId>,
     },
+    /// The user is signed in, and continues to an application.
+    Returning { cookie: Cookie, request: SignInRequest },
 }
 
 /// The contents of the encrypted `state` parameter.
@@ -295,6 +301,9 @@ impl Oidc {
                 let cookie = self.sign_in(user, params.ip).await?;
                 Ok(CallbackOutcome::SignedIn { cookie, login })
             }
+            LoginPurpose::Application(request) => {
+                Ok(CallbackOutcome::Returning { cookie: self.sign_in(user, params.ip).await?, request })
+            }
         }
     }
 
@@ -313,10 +322,9 @@ impl Oidc {
         Ok(code)
     }
 
-    /// Returns true if `state` belongs to a console sign-in.
-    pub fn is_for_console(&self, state: Option<&str>) -> bool {
-        let sealed_state = state.and_then(|state| self.states.open::<SealedState>(state));
-        sealed_state.is_some_and(|(_, sealed_state)| matches!(sealed_state.purpose, LoginPurpose::Console(_)))
+    /// Returns the purpose of the login that `state` belongs to.
+    pub fn purpose(&self, state: Option<&str>) -> Option<LoginPurpose> {
+        self.states.open::<SealedState>(state?).map(|(_, sealed_state)| sealed_state.purpose)
     }
 
     /// Decrypts and validates the `state` parameter, and checks that it was issued to this browser.

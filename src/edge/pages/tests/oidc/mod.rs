@@ -1,6 +1,7 @@
 //! Tests OIDC logins with a simulated browser, several replicas that share one state, and a scriptable fake provider.
 
 mod addresses;
+mod apps;
 mod console;
 mod flow;
 mod provider;

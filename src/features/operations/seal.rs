@@ -4,6 +4,8 @@
 //! encrypted with a key derived from the cluster's data key. The random encryption nonce identifies the attempt. The
 //! OIDC nonce, PKCE verifier and cookie are derived from it, so they are unguessable, unique to each browser tab, and
 //! reproducible on every replica.
+//!
+//! The codes and cookies of applications are sealed in the same way, for their own purposes.
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64;
@@ -17,18 +19,18 @@ use serde::de::DeserializeOwned;
 /// The length of an attempt's random ID.
 const ATTEMPT_BYTES: usize = 24;
 /// The maximum length of a sealed value. The largest are refresh tokens of a few kilobytes.
-pub(super) const MAX_SEALED_LEN: usize = 32 << 10;
+pub const MAX_SEALED_LEN: usize = 32 << 10;
 
 /// Encrypts values for one purpose. A value sealed for one purpose cannot be opened for another.
 #[derive(Clone)]
-pub(super) struct StateSealer {
+pub struct StateSealer {
     cluster: Cluster,
     purpose: &'static str,
 }
 
 /// Identifies a login attempt by the nonce of its sealed state.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
-pub(super) struct LoginAttempt([u8; ATTEMPT_BYTES]);
+pub struct LoginAttempt([u8; ATTEMPT_BYTES]);
 
 impl StateSealer {
     pub fn new(cluster: &Cluster, purpose: &'static str) -> Self {
