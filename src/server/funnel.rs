@@ -2,7 +2,8 @@
 
 mod name_server;
 
-use super::sockets;
+use super::{apps, sockets};
+use quorumscale_apps::Proxy;
 use quorumscale_cluster::Cluster;
 use quorumscale_config::{FunnelListener, LiveConfig};
 use quorumscale_derp::{BatchReader, PortSharing};
@@ -19,12 +20,13 @@ pub struct SharedPorts {
     pub relay: PortSharing,
 }
 
-/// Starts the task that runs the ingress whenever Funnel is enabled.
+/// Starts the task that runs the ingress whenever Funnel is enabled or an application exists.
 pub fn start(
     config: &LiveConfig,
     cluster: &Cluster,
     policies: &Arc<CompiledPolicies>,
     proxies: &Arc<TrustedProxies>,
+    proxy: &Proxy,
     stop: &CancellationToken,
 ) -> SharedPorts {
     if cluster.is_witness(cluster.id()) {
@@ -35,6 +37,7 @@ pub fn start(
         policies: policies.clone(),
         config: config.clone(),
         proxies: proxies.clone(),
+        applications: apps::entrance(proxy, config, cluster, policies, stop),
         bind: sockets::bind_tcp,
         name_server_problem: name_server::start(config, cluster, policies, stop),
     });

@@ -1,5 +1,6 @@
 //! Starts the server's components in order, and stops them in reverse.
 
+mod apps;
 mod backup_settings;
 mod body_timeout;
 mod browser_transport;
@@ -175,6 +176,7 @@ async fn serve(mut config: Config, attempt: &mut Option<Attempt>) -> Result<(), 
     let from_files = sockets.certificate.as_ref().map(tls_files::TlsReload::served);
     let certificate_end = Live::new(move || from_files.as_ref()?.end());
     let outbound = Outbound::new(Live::derived(&live, |config| config.outbound_allowed_networks.clone()));
+    let proxy = apps::start(&config, &cluster, &outbound, &stop);
     let journal = Journal::open(&config.data_dir);
     let (hosts, sharing) = (routers::hosts(&config, &live, &cluster), Sharing::default());
     let common = tailnets::Common {
@@ -228,7 +230,7 @@ async fn serve(mut config: Config, attempt: &mut Option<Attempt>) -> Result<(), 
     let ports = sockets.listen()?;
     *attempt = None;
     let deflector = deflector::Deflector::new(&ports.public);
-    let shared_ports = funnel::start(&live, &cluster, &policies, &proxies, &stop);
+    let shared_ports = funnel::start(&live, &cluster, &policies, &proxies, &proxy, &stop);
     let limiter = || listener_limiter::ListenerLimiter::new(config.limits, proxies.clone());
     let former_url = routers.former_url.clone();
     let tls =

@@ -36,6 +36,16 @@ pub fn provider() -> Arc<CryptoProvider> {
     Arc::new(provider)
 }
 
+/// Returns a configuration that accepts the servers that `verifier` accepts.
+pub fn client_config(verifier: Arc<CertificateVerifier>) -> ClientConfig {
+    ClientConfig::builder_with_provider(provider())
+        .with_safe_default_protocol_versions()
+        .expect("ring should support the default TLS versions")
+        .dangerous()
+        .with_custom_certificate_verifier(verifier)
+        .with_no_client_auth()
+}
+
 /// A set of trusted certificates. The default has Mozilla's CAs.
 #[derive(Debug)]
 pub struct TrustStore {
@@ -107,9 +117,18 @@ impl TrustStore {
         store.add(file).map(|()| store)
     }
 
+    /// Returns a store that trusts nothing but the certificates in this PEM text.
+    pub fn only(pem: &str) -> io::Result<Self> {
+        let mut store = Self { roots: RootCertStore::empty(), ..Self::default() };
+        store.add_pem(pem).map(|()| store)
+    }
+
     fn add(&mut self, file: &Path) -> io::Result<()> {
-        let text = crate::text_file::read_pem(file)?;
-        check_bundle(&text)?;
+        self.add_pem(&crate::text_file::read_pem(file)?)
+    }
+
+    fn add_pem(&mut self, text: &str) -> io::Result<()> {
+        check_bundle(text)?;
         let certificates: Vec<_> = CertificateDer::pem_slice_iter(text.as_bytes()).flatten().collect();
         self.roots.add_parsable_certificates(certificates.iter().cloned());
         self.local.extend(certificates);
@@ -118,12 +137,7 @@ impl TrustStore {
 
     /// Returns a configuration that verifies servers against this store.
     pub fn client_config(self) -> ClientConfig {
-        ClientConfig::builder_with_provider(provider())
-            .with_safe_default_protocol_versions()
-            .expect("ring should support the default TLS versions")
-            .dangerous()
-            .with_custom_certificate_verifier(self.verifier())
-            .with_no_client_auth()
+        client_config(self.verifier())
     }
 
     pub fn verifier(self) -> Arc<CertificateVerifier> {

@@ -1,4 +1,4 @@
-//! Tracks the forwarded connections, to limit them and to close them when a node may no longer publish.
+//! Tracks the forwarded connections, to limit them and to close them when their name is no longer published.
 
 use crate::meters::{self, Outcome};
 use quorumscale_config::FunnelLimits;
@@ -20,10 +20,17 @@ pub struct Connections {
     open: Arc<Mutex<Open>>,
 }
 
-/// A public name and port, and the node that served them when a connection was opened.
+/// The node or application that serves a connection. The limit per node applies to each.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Owner {
+    Node(NodeId),
+    App(u64),
+}
+
+/// A public name and port, and their owner when a connection was opened.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Route {
-    pub node: NodeId,
+    pub owner: Owner,
     pub name: String,
     pub port: u16,
 }
@@ -47,8 +54,8 @@ impl Connections {
         if source.is_some() && open.all.count_of(source) >= self.limits.per_address {
             return Err(Outcome::AddressLimit);
         }
-        let victim = match open.by_node.get(&route.node) {
-            Some(node) if node.count >= self.limits.per_node => Some(node.victim(source).ok_or(Outcome::NodeLimit)?),
+        let victim = match open.by_owner.get(&route.owner) {
+            Some(pool) if pool.count >= self.limits.per_node => Some(pool.victim(source).ok_or(Outcome::NodeLimit)?),
             _ if open.all.count >= self.limits.total => Some(open.all.victim(source).ok_or(Outcome::TotalLimit)?),
             _ => None,
         };
@@ -102,7 +109,7 @@ struct Open {
     last_id: Id,
     by_id: HashMap<Id, Connection>,
     by_route: HashMap<Route, BTreeSet<Id>>,
-    by_node: HashMap<NodeId, Pool>,
+    by_owner: HashMap<Owner, Pool>,
     all: Pool,
 }
 
@@ -111,7 +118,7 @@ impl Open {
         self.last_id += 1;
         let id = self.last_id;
         self.all.edit(connection.source, |ids| ids.insert(id));
-        self.by_node.entry(connection.route.node).or_default().edit(connection.source, |ids| ids.insert(id));
+        self.by_owner.entry(connection.route.owner).or_default().edit(connection.source, |ids| ids.insert(id));
         self.by_route.entry(connection.route.clone()).or_default().insert(id);
         self.by_id.insert(id, connection);
         meters::add_open(1);
@@ -121,10 +128,10 @@ impl Open {
     fn close(&mut self, id: Id) {
         let Some(Connection { source, route, closed }) = self.by_id.remove(&id) else { return };
         self.all.edit(source, |ids| ids.remove(&id));
-        let node = self.by_node.entry(route.node).or_default();
-        node.edit(source, |ids| ids.remove(&id));
-        if node.count == 0 {
-            self.by_node.remove(&route.node);
+        let pool = self.by_owner.entry(route.owner).or_default();
+        pool.edit(source, |ids| ids.remove(&id));
+        if pool.count == 0 {
+            self.by_owner.remove(&route.owner);
         }
         if self.by_route.get_mut(&route).is_some_and(|ids| ids.remove(&id) && ids.is_empty()) {
             self.by_route.remove(&route);
@@ -173,7 +180,7 @@ mod tests {
     const LIMITS: FunnelLimits = FunnelLimits { total: 4, per_node: 3, per_address: 2 };
 
     fn route(node: u64, port: u16) -> Route {
-        Route { node: NodeId(node), name: format!("node{node}.example.com"), port }
+        Route { owner: Owner::Node(NodeId(node)), name: format!("node{node}.example.com"), port }
     }
 
     fn admit(connections: &Connections, source: &str, node: u64) -> Result<Permit, Outcome> {
@@ -192,8 +199,8 @@ mod tests {
         assert_eq!(admit("192.0.2.2", 3).err(), Some(Outcome::TotalLimit));
 
         drop(permits);
-        let Open { by_id, by_route, by_node, all, .. } = &*connections.lock();
-        let sizes = [by_id.len(), by_route.len(), by_node.len(), all.count, all.by_source.len(), all.by_count.len()];
+        let Open { by_id, by_route, by_owner, all, .. } = &*connections.lock();
+        let sizes = [by_id.len(), by_route.len(), by_owner.len(), all.count, all.by_source.len(), all.by_count.len()];
         assert_eq!(sizes, [0; 6]);
     }
 

@@ -2,7 +2,8 @@
 //!
 //! A replica reads the server name from the client's hello (`hello`), finds the node and applies the limits (`router`,
 //! `connections`), opens a tunnel to the node (`tunnel`) and copies bytes in both directions (`pipe`). The node
-//! terminates TLS, so the replica never has the plaintext or the key.
+//! terminates TLS, so the replica never has the plaintext or the key. A connection for an application goes to
+//! `quorumscale_apps` instead, under the same limits.
 //!
 //! The tunnel goes through a stock `tailscaled` that the replica supervises (`tailscaled`). That reuses Tailscale's own
 //! WireGuard, NAT traversal, relay client and tailnet lock checks, and keeps them in a process whose failure can't
@@ -23,6 +24,7 @@
 //! | `tailscaled` crashes or hangs | Its connections close, and the replica restarts it. |
 //! | A replica loses the quorum | It keeps forwarding connections under the last policy that it received, and its name server returns only its own addresses. An ingress needs a quorum to start. |
 
+mod applications;
 mod connections;
 mod failures;
 mod hello;
@@ -34,9 +36,14 @@ mod router;
 mod tailscaled;
 mod tunnel;
 
+pub use applications::dialer;
+pub use router::limits;
+
+use quorumscale_apps::Entrance;
 use quorumscale_cluster::Cluster;
 use quorumscale_config::LiveConfig;
 use quorumscale_policy::CompiledPolicies;
+use quorumscale_state::State;
 use quorumscale_web::TrustedProxies;
 use report::Health;
 use router::Router;
@@ -51,6 +58,7 @@ pub struct Environment {
     pub policies: Arc<CompiledPolicies>,
     pub config: LiveConfig,
     pub proxies: Arc<TrustedProxies>,
+    pub applications: Entrance,
     /// Opens a listener in the same way as the replica's other listeners.
     pub bind: fn(SocketAddr) -> io::Result<TcpListener>,
     /// The reason that this replica can't serve the public names, if it is supposed to.
@@ -70,29 +78,30 @@ impl Ingress {
         Self { router: Arc::new(Router::new(env.clone())), env }
     }
 
-    /// Runs the ingress whenever Funnel is enabled. Dropping the future closes the ports and kills `tailscaled`.
+    /// Runs the ingress whenever Funnel is enabled or an application exists. Dropping the future closes the ports and
+    /// kills `tailscaled`.
     pub async fn run(self) {
         loop {
-            self.wait_until_enabled_is(true).await;
-            tracing::info!("Funnel is enabled, starting the ingress");
+            self.env.wait_until(State::is_ingress_enabled).await;
+            tracing::info!("starting the ingress for Funnel or applications");
             meters::register();
             meters::set_enabled(true);
             tokio::select! {
                 () = self.serve() => {}
-                () = self.wait_until_enabled_is(false) => {}
+                () = self.env.wait_until(|state| !state.is_ingress_enabled()) => {}
                 () = self.wait_until_ports_change() => continue,
             }
             self.router.close_withdrawn();
             meters::set_enabled(false);
-            tracing::info!("Funnel is disabled, stopped the ingress");
+            tracing::info!("stopped the ingress, because Funnel is disabled and there are no applications");
         }
     }
 
-    /// Takes over a new connection on a shared TLS listener if it is for a published node. It then runs in its own task
+    /// Takes over a new connection on a shared TLS listener if it is for a published name. It then runs in its own task
     /// and no longer counts against that listener's limits. Any other connection is returned, together with the bytes
     /// that were read from it.
     pub async fn divert(&self, mut stream: TcpStream, client: SocketAddr, port: u16) -> Option<(TcpStream, Vec<u8>)> {
-        if !self.env.cluster.view().is_funnel_enabled() {
+        if !self.env.cluster.view().is_ingress_enabled() {
             return Some((stream, Vec::new()));
         }
         let hello = hello::read(&mut stream).await;
@@ -121,10 +130,12 @@ impl Ingress {
             std::future::pending().await
         }
     }
+}
 
-    async fn wait_until_enabled_is(&self, enabled: bool) {
-        let mut applied = self.env.cluster.applied();
-        while self.env.cluster.view().is_funnel_enabled() != enabled {
+impl Environment {
+    async fn wait_until(&self, condition: fn(&State) -> bool) {
+        let mut applied = self.cluster.applied();
+        while !condition(&self.cluster.view()) {
             if applied.changed().await.is_err() {
                 return std::future::pending().await;
             }

@@ -3,9 +3,10 @@
 use crate::meters::Outcome;
 use crate::report::Health;
 use crate::router::Router;
-use crate::{Environment, hello};
+use crate::{Environment, applications, hello};
 use quorumscale_config::{FunnelListener, FunnelPort};
 use quorumscale_limits::{ConnectionLimiter, ConnectionPermit, SourceNetwork, accept_client};
+use quorumscale_state::State;
 use quorumscale_web::TrustedProxies;
 use std::io;
 use std::net::SocketAddr;
@@ -32,9 +33,18 @@ pub async fn serve(env: &Environment, router: &Arc<Router>, health: &Health) {
     let listeners = config.ports.into_iter().map(|FunnelPort { port, listener }| {
         let handler = Handler { port, router: router.clone(), proxies: env.proxies.clone(), pending: pending.clone() };
         async move {
-            match listener {
-                FunnelListener::Main | FunnelListener::Relay => health.set_port(port, Ok(())),
-                FunnelListener::Own(addr) => handler.accept(bind(env, port, addr, health).await).await,
+            let FunnelListener::Own(addr) = listener else { return health.set_port(port, Ok(())) };
+            if port == applications::PORT {
+                return handler.accept(bind(env, port, addr, health).await).await;
+            }
+            // Applications alone open no other port, and don't fail because one is in use.
+            loop {
+                env.wait_until(State::is_funnel_enabled).await;
+                let accepting = async { handler.clone().accept(bind(env, port, addr, health).await).await };
+                tokio::select! {
+                    () = accepting => {}
+                    () = env.wait_until(|state| !state.is_funnel_enabled()) => health.remove_port(port),
+                }
             }
         }
     });

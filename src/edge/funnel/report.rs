@@ -27,6 +27,10 @@ impl Health {
         self.0.send_modify(|parts| _ = parts.ports.insert(port, result));
     }
 
+    pub fn remove_port(&self, port: u16) {
+        self.0.send_modify(|parts| _ = parts.ports.remove(&port));
+    }
+
     pub fn set_tailscaled(&self, result: Result<(), DaemonError>) {
         self.0.send_modify(|parts| parts.tailscaled = Some(result));
     }

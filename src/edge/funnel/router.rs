@@ -1,14 +1,15 @@
-//! Finds the node for a server name, and forwards connections for as long as that node may publish.
+//! Finds the node or application for a server name, and forwards connections for as long as it is published.
 
-use crate::connections::{Connections, Route};
+use crate::connections::{Connections, Owner, Permit, Route};
 use crate::failures::RecentFailures;
 use crate::meters::{self, Outcome};
 use crate::tailscaled::{self, LocalApi, Upgraded};
-use crate::{Environment, pipe, tunnel};
+use crate::{Environment, applications, pipe, tunnel};
+use quorumscale_apps::Arrival;
 use quorumscale_config::{Config, FunnelLimits, key};
 use quorumscale_limits::SourceNetwork;
 use quorumscale_policy::FunnelTarget;
-use quorumscale_state::funnel_domains;
+use quorumscale_state::{apps, funnel_domains};
 use rustix::process::{Resource, getrlimit};
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -26,11 +27,17 @@ const EXPIRY_CHECK: Duration = Duration::from_secs(1);
 /// Limits the kernel memory for a client that doesn't read.
 const MAX_UNSENT: u32 = 128 * 1024;
 
-/// A public name and port, with its nodes in the order in which they are tried.
+/// A public name and port.
 pub struct Site {
     name: String,
     port: u16,
-    hosts: Vec<FunnelTarget>,
+    servers: Servers,
+}
+
+enum Servers {
+    /// In the order in which they are tried.
+    Nodes(Vec<FunnelTarget>),
+    App(u64),
 }
 
 pub struct Router {
@@ -39,16 +46,13 @@ pub struct Router {
     connections: Connections,
     api: LocalApi,
     idle_timeout: Duration,
-    /// The configured limits, reduced to fit the open file limit.
     pub limits: FunnelLimits,
 }
 
 impl Router {
     pub fn new(env: Arc<Environment>) -> Self {
         let config = env.config.borrow().clone();
-        let files = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
-        let share = usize::try_from(files / FILES_PER_CONNECTION).unwrap_or(usize::MAX);
-        let limits = FunnelLimits { total: config.funnel.limits.total.min(share), ..config.funnel.limits };
+        let limits = limits(&config);
         let api = LocalApi::in_directory(&tailscaled::directory(&config));
         Self {
             failures: RecentFailures::default(),
@@ -60,7 +64,7 @@ impl Router {
         }
     }
 
-    /// Returns the nodes that publish this name and port. Callers don't learn the reason for `None`, because a client
+    /// Returns the site with this name and port. Callers don't learn the reason for `None`, because a client
     /// must not be able to distinguish a private node from one that doesn't exist.
     pub fn site(&self, name: &str, port: u16) -> Option<Site> {
         let name = name.trim_end_matches('.').to_ascii_lowercase();
@@ -68,6 +72,9 @@ impl Router {
             return None;
         }
         let state = self.env.cluster.view();
+        if let Some(app) = apps::by_domain(&state, &name) {
+            return (port == applications::PORT).then_some(Site { name, port, servers: Servers::App(app.id) });
+        }
         let policy = self.env.policies.in_force(&state);
         let target = |name: &str| {
             let target = policy.funnel_target(&state, name, port);
@@ -80,7 +87,7 @@ impl Router {
             hosts => hosts.iter().filter_map(|host| target(&state.domain_name(host.resolve(&state)?)?)).collect(),
         };
         hosts.sort_by_cached_key(|host| (self.failures.has(host.node, &name, port), !state.is_online(host.node)));
-        (!hosts.is_empty()).then_some(Site { name, port, hosts })
+        (!hosts.is_empty()).then_some(Site { name, port, servers: Servers::Nodes(hosts) })
     }
 
     /// Forwards a connection in a new task, or closes it if it exceeds a limit. `hello` was already read from it.
@@ -88,17 +95,21 @@ impl Router {
         let (router, client) = (self.clone(), SocketAddr::new(client.ip().to_canonical(), client.port()));
         tokio::spawn(async move {
             let source = (!router.env.proxies.trusts(client.ip())).then(|| SourceNetwork::of(client.ip()));
-            for (position, host) in site.hosts.iter().enumerate() {
-                let route = Route { node: host.node, name: site.name.clone(), port: site.port };
-                let permit = match router.connections.admit(source, &route) {
-                    Ok(permit) => permit,
-                    Err(limit) => return limit.record(),
-                };
-                // `close_withdrawn` may have run between the caller's lookup and the admission.
-                if !router.is_valid(&route) {
-                    return Outcome::UnknownName.record();
+            let route_to = |owner| Route { owner, name: site.name.clone(), port: site.port };
+            let hosts = match &site.servers {
+                Servers::Nodes(hosts) => hosts,
+                &Servers::App(app) => {
+                    let Some(permit) = router.admit(source, &route_to(Owner::App(app))) else { return };
+                    Outcome::Forwarded.record();
+                    configure(&stream);
+                    let arrival = Arrival { stream, hello, app, address: client.ip(), source };
+                    return permit.run(router.env.applications.serve(arrival)).await;
                 }
-                let (has_standby, mut is_open) = (position + 1 < site.hosts.len(), false);
+            };
+            for (position, host) in hosts.iter().enumerate() {
+                let route = route_to(Owner::Node(host.node));
+                let Some(permit) = router.admit(source, &route) else { return };
+                let (has_standby, mut is_open) = (position + 1 < hosts.len(), false);
                 let attempt = async {
                     let Some(node) = router.open(client, &route, host, has_standby).await else { return };
                     is_open = true;
@@ -130,8 +141,19 @@ impl Router {
         self.connections.close_unless(|route| self.is_valid(route));
     }
 
+    /// Counts a connection toward the limits, or records why it is refused.
+    fn admit(&self, source: Option<SourceNetwork>, route: &Route) -> Option<Permit> {
+        let permit = self.connections.admit(source, route);
+        // `close_withdrawn` may have run between the caller's lookup and the admission.
+        let permit = permit.and_then(|permit| self.is_valid(route).then_some(permit).ok_or(Outcome::UnknownName));
+        permit.inspect_err(|outcome| outcome.record()).ok()
+    }
+
     fn is_valid(&self, route: &Route) -> bool {
-        self.site(&route.name, route.port).is_some_and(|site| site.hosts.iter().any(|host| host.node == route.node))
+        self.site(&route.name, route.port).is_some_and(|site| match site.servers {
+            Servers::Nodes(hosts) => hosts.iter().any(|host| Owner::Node(host.node) == route.owner),
+            Servers::App(app) => Owner::App(app) == route.owner,
+        })
     }
 
     async fn open(
@@ -160,6 +182,13 @@ impl Router {
             }
         }
     }
+}
+
+/// Returns the configured limits, reduced to fit the open file limit.
+pub fn limits(config: &Config) -> FunnelLimits {
+    let files = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
+    let share = usize::try_from(files / FILES_PER_CONNECTION).unwrap_or(usize::MAX);
+    FunnelLimits { total: config.funnel.limits.total.min(share), ..config.funnel.limits }
 }
 
 /// Returns true for the names of the control server and the relay, which a node must not be able to take over.

@@ -71,7 +71,7 @@ async fn request(
 ///
 /// `tailscaled` picks source ports at random, and a dial hangs if the node still has a closed connection from that port.
 /// Another dial gets another port. The first one continues, because the path may just be slow.
-async fn hedge<F: Future>(dial: impl Fn() -> F) -> F::Output {
+pub async fn hedge<F: Future>(dial: impl Fn() -> F) -> F::Output {
     let retries = async {
         let mut limit = HEDGE_DELAY;
         tokio::time::sleep(limit).await;

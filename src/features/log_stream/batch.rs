@@ -3,6 +3,7 @@
 use crate::entry::{LogEntry, LogEvent};
 use bytes::Bytes;
 use quorumscale_state::{LogCompression, LogDelivery, LogDestination, LogStream, State, Time};
+use serde::Serialize;
 use serde_json::json;
 use std::io::Write;
 
@@ -24,11 +25,11 @@ impl Batch {
         let LogStream { version, config, progress, .. } = stream;
         let mut text = Vec::new();
         if let (count @ 1.., Some(time)) = (progress.unreported_evictions(), progress.last_eviction) {
-            append(&mut text, &config.destination, time, LogEvent::evictions(progress.position, count));
+            append(&mut text, &config.destination, time, LogEvent::evictions(progress.position, count), LogEntry::new);
         }
         let (mut through, mut entries) = (progress.position, 0);
         for record in view.pending_log_entries().take(MAX_ENTRIES) {
-            append(&mut text, &config.destination, record.time, LogEvent::with_details(view, record));
+            append(&mut text, &config.destination, record.time, LogEvent::with_details(view, record), LogEntry::new);
             (through, entries) = (record.id, entries + 1);
             if text.len() >= MAX_SIZE {
                 break;
@@ -40,21 +41,27 @@ impl Batch {
     }
 }
 
-/// Appends one line of JSON in the destination's format.
-fn append(text: &mut Vec<u8>, destination: &LogDestination, time: Time, event: LogEvent) {
+/// Appends one line of JSON in the destination's format. For S3, `with_time` adds the time to the event.
+pub fn append<E: Serialize, T: Serialize>(
+    text: &mut Vec<u8>,
+    destination: &LogDestination,
+    time: Time,
+    event: E,
+    with_time: fn(Time, E) -> T,
+) {
     let written = match destination {
         LogDestination::Splunk { .. } => {
             let line =
                 json!({"time": time.0 as f64 / 1000.0, "event": event, "fields": {"recorded": time.to_string()}});
             serde_json::to_writer(&mut *text, &line)
         }
-        LogDestination::S3(_) => serde_json::to_writer(&mut *text, &LogEntry::new(time, event)),
+        LogDestination::S3(_) => serde_json::to_writer(&mut *text, &with_time(time, event)),
     };
     written.expect("entries should serialize to JSON");
     text.push(b'\n');
 }
 
-fn compress(text: Vec<u8>, compression: LogCompression) -> Vec<u8> {
+pub fn compress(text: Vec<u8>, compression: LogCompression) -> Vec<u8> {
     let compressed = match compression {
         LogCompression::None => return text,
         LogCompression::Gzip => {

@@ -10,6 +10,7 @@
 //! | `collector`, `bucket` | Send a batch to each kind of destination |
 //! | [`url`] | Encrypts and redacts a collector's URL |
 //! | `sender` | The leader's loop: when to send, and when to retry |
+//! | `access_log`, `access_sender` | The visits to applications, which each replica keeps in memory and sends itself |
 //! | `monitor` | Metrics, and the warnings in `cluster status` |
 //!
 //! # Design
@@ -34,6 +35,8 @@
 
 #![forbid(unsafe_code)]
 
+mod access_log;
+mod access_sender;
 mod batch;
 mod bucket;
 mod collector;
@@ -44,6 +47,7 @@ mod sender;
 mod tests;
 pub mod url;
 
+pub use access_log::{AccessEntry, AccessLog};
 pub use bucket::{InvalidBucket, location};
 
 use futures::future::BoxFuture;
@@ -55,6 +59,11 @@ pub const SEALED_FOR: &str = "log stream secret";
 
 /// The ID of the default tailnet in Tailscale's formats.
 pub const TAILNET_ID: &str = "1";
+
+/// Streams this replica's access log whenever a stream is configured. Never returns.
+pub fn stream_access_log(cluster: Cluster, outbound: Outbound, log: AccessLog) -> BoxFuture<'static, ()> {
+    Box::pin(access_sender::AccessSender::new(cluster, outbound, log).run())
+}
 
 /// Streams entries whenever this replica is the leader, and updates the stream's metrics. Never returns.
 pub fn run(cluster: Cluster, outbound: Outbound) -> BoxFuture<'static, ()> {

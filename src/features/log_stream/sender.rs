@@ -18,9 +18,9 @@ use std::time::{Duration, Instant};
 /// How often the leader checks its own view for new entries.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// The shortest upload period. Each batch costs a write, so a burst of changes should share one.
-const MIN_PERIOD: Duration = Duration::from_secs(1);
+pub const MIN_PERIOD: Duration = Duration::from_secs(1);
 /// The delay before a retry starts at one second, and doubles up to this limit.
-const MAX_RETRY_DELAY: Duration = Duration::from_secs(60);
+pub const MAX_RETRY_DELAY: Duration = Duration::from_secs(60);
 /// The maximum length of a stored error, in characters.
 const MAX_ERROR: usize = 500;
 /// The body of a response is only read for its S3 error code.
@@ -28,7 +28,7 @@ const LIMITS: RequestLimits = RequestLimits { time: collector::TIMEOUT, body: 64
 
 /// Why a batch was not delivered.
 #[derive(Debug, thiserror::Error)]
-enum SendError {
+pub enum SendError {
     #[error(transparent)]
     Collector(#[from] CollectorError),
     #[error(transparent)]
@@ -89,7 +89,7 @@ impl Sender {
         let view = self.cluster.linearizable().await?;
         let Some(stream) = self.due(&view) else { return Ok(false) };
         let Batch { body, delivery } = Batch::next(&view, stream);
-        self.unrecorded = Some(match self.send(&stream.config, body).await {
+        self.unrecorded = Some(match self.send(&stream.config, body, None).await {
             Ok(()) => {
                 if stream.progress.failure.is_some() {
                     tracing::info!(destination = %stream.config.destination, "log streaming has recovered");
@@ -129,7 +129,7 @@ impl Sender {
 
     /// Returns the stream if a batch should be sent now.
     fn due<'v>(&self, view: &'v State) -> Option<&'v LogStream> {
-        let stream = view.log_stream().filter(|_| !suspension::is_suspended(view, &AssetId::LogStream))?;
+        let stream = active_stream(view)?;
         let is_waiting = self.retry.is_some_and(|(version, at)| version == stream.version && Instant::now() < at);
         (!is_waiting && has_batch(view, stream, self.cluster.now())).then_some(stream)
     }
@@ -148,7 +148,13 @@ impl Sender {
         LogStreamEdit::Failed { version: stream.version, error }
     }
 
-    async fn send(&mut self, config: &LogStreamConfig, body: Bytes) -> Result<(), SendError> {
+    /// Sends a body to the destination. An S3 object gets the name `object`, or else the next one of the audit log.
+    pub async fn send(
+        &mut self,
+        config: &LogStreamConfig,
+        body: Bytes,
+        object: Option<String>,
+    ) -> Result<(), SendError> {
         let config = &crate::url::unsealed(&self.cluster, config).ok_or(SendError::Secret)?;
         let secret = self.cluster.unseal(SEALED_FOR, &config.sealed_secret).ok_or(SendError::Secret)?;
         let secret = Sensitive::new(String::from_utf8_lossy(&secret).into_owned());
@@ -156,7 +162,7 @@ impl Sender {
             LogDestination::Splunk { url } => {
                 Ok(self.collector.send(&self.outbound.client(LIMITS), url, config, &secret, body).await?)
             }
-            LogDestination::S3(bucket) => self.upload(bucket, config, secret, body).await,
+            LogDestination::S3(bucket) => self.upload(bucket, config, secret, body, object).await,
         }
     }
 
@@ -168,20 +174,32 @@ impl Sender {
         config: &LogStreamConfig,
         secret: Sensitive<String>,
         body: Bytes,
+        object: Option<String>,
     ) -> Result<(), SendError> {
         let location = bucket::location(bucket, secret)?;
         let client = location.client_with_http(self.outbound.client(LIMITS))?;
+        if let Some(object) = object {
+            return Ok(client.put(&location.url, &object, body).await?);
+        }
         let time = bucket::next_object_time(self.cluster.now(), self.cluster.view().last_log_object_time());
         self.cluster.write(Command::EditLogStream { edit: LogStreamEdit::ReserveObjectTime(time) }).await?;
         Ok(client.put(&location.url, &bucket::object_name(time, config.compression), body).await?)
     }
 }
 
+pub fn active_stream(view: &State) -> Option<&LogStream> {
+    view.log_stream().filter(|_| !suspension::is_suspended(view, &AssetId::LogStream))
+}
+
+pub fn upload_period(config: &LogStreamConfig) -> Duration {
+    Duration::from_secs(u64::from(config.upload_period_minutes) * 60).max(MIN_PERIOD)
+}
+
 /// Returns true if the pending entries should not wait any longer.
 fn has_batch(view: &State, stream: &LogStream, now: Time) -> bool {
     let LogStream { config, progress, .. } = stream;
     let Some(oldest) = view.pending_log_entries().next() else { return progress.unreported_evictions() > 0 };
-    let period = Duration::from_secs(u64::from(config.upload_period_minutes) * 60).max(MIN_PERIOD);
+    let period = upload_period(config);
     // A new configuration is tried immediately, so that mistakes are visible without waiting for the period.
     !progress.is_verified
         // A time in the future means that a clock was set back.

@@ -1,8 +1,10 @@
 //! Runs the sender step by step against a server on loopback.
 
-use crate::SEALED_FOR;
+use crate::access_log::tests::visit;
+use crate::access_sender::AccessSender;
 use crate::batch::MAX_ENTRIES;
 use crate::sender::Sender;
+use crate::{AccessLog, SEALED_FOR};
 use axum::extract::{Request, State};
 use bytes::Bytes;
 use http::StatusCode;
@@ -97,6 +99,30 @@ async fn receive(State(received): State<Arc<Mutex<Received>>>, request: Request)
 
 fn lines(body: &[u8]) -> Vec<Value> {
     str::from_utf8(body).unwrap().lines().map(|line| serde_json::from_str(line).unwrap()).collect()
+}
+
+#[tokio::test]
+async fn visits_are_streamed_once_and_without_writes() {
+    let (fixture, log) = (Fixture::new().await, AccessLog::default());
+    let mut sender = AccessSender::new(fixture.cluster.clone(), Outbound::allowing_loopback(), log.clone());
+    let earlier = fixture.cluster.now() - Duration::from_secs(120);
+    log.record(visit(1, "192.0.2.1", earlier));
+    assert!(!sender.step().await.unwrap(), "a visit before the stream exists is not sent");
+    fixture.configure(fixture.collector()).await;
+    let index = fixture.cluster.view().index();
+
+    log.record(visit(2, "192.0.2.2", earlier));
+    fixture.received.lock().unwrap().status = StatusCode::SERVICE_UNAVAILABLE;
+    assert!(sender.step().await.is_err());
+    *fixture.received.lock().unwrap() = Received::default();
+    assert!(sender.step().await.unwrap() && !sender.step().await.unwrap());
+    let requests = std::mem::take(&mut fixture.received.lock().unwrap().requests);
+    let [(_, body)] = &requests[..] else { panic!("expected one request") };
+    let [line] = &lines(body)[..] else { panic!("expected one event") };
+    let event = &line["event"];
+    let fields = [&event["type"], &event["action"], &event["actor"]["id"], &event["target"]["name"], &event["from"]];
+    assert_eq!(fields.map(|field| field.as_str().unwrap()), ["APP_ACCESS", "ALLOW", "2", "wiki", "192.0.2.2"]);
+    assert_eq!(fixture.cluster.view().index(), index);
 }
 
 #[tokio::test]

@@ -112,8 +112,8 @@ impl LocalApi {
         }
     }
 
-    /// Replaces all preferences and connects to the control server. Those that are not listed, such as accepting routes
-    /// and DNS settings, are off.
+    /// Replaces all preferences and connects to the control server. Those that are not listed, such as accepting DNS
+    /// settings, are off.
     pub async fn start(&self, control_url: &str, hostname: &str) -> Result<(), HttpError> {
         let options = serde_json::json!({"UpdatePrefs": {
             "ControlURL": control_url,
@@ -121,6 +121,8 @@ impl LocalApi {
             "WantRunning": true,
             // In userspace mode, incoming connections would be forwarded to the replica's loopback ports.
             "ShieldsUp": true,
+            // For targets behind subnet routers. In userspace mode, routes don't affect the host.
+            "RouteAll": true,
             "AutoUpdate": {"Check": false, "Apply": false},
         }});
         self.request("POST", "start", &options.to_string()).await.map(drop)

@@ -30,6 +30,7 @@ mod tests;
 mod transport;
 
 pub use applications::AppCertificates;
+pub use challenge::ACME_TLS;
 
 use super::certificate_expiry::not_after;
 use super::served_certificate::{self, ServedCertificate};

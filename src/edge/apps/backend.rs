@@ -1,0 +1,170 @@
+//! Opens connections to one target, and keeps the idle ones.
+
+use crate::body::RequestBody;
+use crate::entrance::BUFFER;
+use crate::health::Health;
+use crate::lock;
+use futures::future::BoxFuture;
+use http::StatusCode;
+use hyper::client::conn::http1::{self, SendRequest};
+use hyper_util::rt::TokioIo;
+use quorumscale_state::apps::{TargetProblem, TargetTls};
+use quorumscale_util::boxed;
+use quorumscale_util::certificate_verifier::CertificateVerifier;
+use quorumscale_util::http_client::Stream;
+use quorumscale_util::tls::{self, TrustStore};
+use rustls::pki_types::ServerName;
+use std::io;
+use std::net::SocketAddr;
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
+use tokio::sync::OnceCell;
+use tokio_rustls::TlsConnector;
+use tokio_util::sync::CancellationToken;
+
+/// Enough for the requests that one HTTP/2 connection can have open.
+const MAX_IDLE: usize = 128;
+const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// Opens a TCP connection through the tailnet.
+pub type Dial = Arc<dyn Fn(SocketAddr) -> BoxFuture<'static, io::Result<Box<dyn Stream>>> + Send + Sync>;
+
+/// Why a target did not respond. Only admins see the message.
+#[derive(Debug, thiserror::Error)]
+pub enum TargetError {
+    #[error(transparent)]
+    Unresolved(TargetProblem),
+    #[error(
+        "cannot connect ({0}): check that the application listens on this port, at an address that the tailnet reaches"
+    )]
+    Dial(io::Error),
+    #[error("the connection timed out: check that the node is online, and that no firewall blocks the port")]
+    DialTimeout,
+    #[error(
+        "the TLS handshake failed ({0}): check that the target serves HTTPS, and set the TLS server name or the CA to \
+         match its certificate"
+    )]
+    Tls(io::Error),
+    #[error("the response is not valid HTTP ({0}): check the port, and turn on HTTPS if the target requires it")]
+    Http(hyper::Error),
+    #[error("the target accepted the connection but did not respond in time: check the application's log")]
+    NoResponse,
+    #[error("the target returned {0}: check the application's log, the Host header and the health check path")]
+    Status(StatusCode),
+}
+
+/// Everything that a connection depends on. Other changes to an application keep its connections open.
+#[derive(PartialEq)]
+pub struct Endpoint {
+    pub addresses: Result<Vec<SocketAddr>, TargetProblem>,
+    pub tls: Option<TargetTls>,
+    pub domain: String,
+}
+
+pub struct Backend {
+    pub endpoint: Endpoint,
+    pub health: Health,
+    /// Closes all connections once this is no longer a target.
+    pub retired: CancellationToken,
+    dial: Dial,
+    connector: OnceCell<TlsConnector>,
+    /// Oldest first, with the time of their release.
+    idle: Mutex<Vec<(SendRequest<RequestBody>, Instant)>>,
+}
+
+/// An HTTP/1.1 connection to a target. Unless it is released, it closes after its request.
+pub struct Connection {
+    pub sender: SendRequest<RequestBody>,
+    pub backend: Arc<Backend>,
+}
+
+impl Backend {
+    pub fn new(endpoint: Endpoint, dial: Dial, retired: CancellationToken) -> Self {
+        Self { endpoint, health: Health::default(), retired, dial, connector: OnceCell::new(), idle: Mutex::default() }
+    }
+
+    /// Takes the connection that was used last, if it has been idle for less than `max_idle`.
+    pub fn reuse(self: &Arc<Self>, max_idle: Duration) -> Option<Connection> {
+        let mut idle = lock(&self.idle);
+        // A connection only becomes ready once both bodies of its last request have been transferred in full.
+        let position = idle.iter().rposition(|(sender, _)| sender.is_ready())?;
+        (idle[position].1.elapsed() < max_idle)
+            .then(|| Connection { sender: idle.remove(position).0, backend: self.clone() })
+    }
+
+    pub fn close_unused(&self) {
+        lock(&self.idle).retain(|(sender, since)| !sender.is_closed() && since.elapsed() < IDLE_TIMEOUT);
+    }
+
+    /// Opens a new connection. The future is boxed, because TLS would make every request's future large.
+    pub fn connect(self: &Arc<Self>, time_limit: Duration) -> BoxFuture<'_, Result<Connection, TargetError>> {
+        Box::pin(async move {
+            let result = tokio::time::timeout(time_limit, self.open()).await.unwrap_or(Err(TargetError::DialTimeout));
+            self.health.record_dial(matches!(result, Err(TargetError::DialTimeout)));
+            if result.is_err() {
+                // If the target's host is down, requests would hang on these.
+                lock(&self.idle).clear();
+            }
+            result.map(|sender| Connection { sender, backend: self.clone() })
+        })
+    }
+
+    async fn open(&self) -> Result<SendRequest<RequestBody>, TargetError> {
+        let mut stream = self.dial_any().await?;
+        if let Some(options) = &self.endpoint.tls {
+            stream = self.encrypt(stream, options).await.map_err(TargetError::Tls)?;
+        }
+        let mut builder = http1::Builder::new();
+        // Some devices only recognize header names in their usual spelling.
+        builder.title_case_headers(true).max_buf_size(BUFFER);
+        let (sender, connection) = builder.handshake(TokioIo::new(stream)).await.map_err(TargetError::Http)?;
+        boxed::spawn(self.retired.clone().run_until_cancelled_owned(connection.with_upgrades()));
+        Ok(sender)
+    }
+
+    /// Tries each address, because the application may listen on only one family.
+    async fn dial_any(&self) -> Result<Box<dyn Stream>, TargetError> {
+        let addresses = self.endpoint.addresses.clone().map_err(TargetError::Unresolved)?;
+        let mut first_error = None;
+        for address in addresses {
+            match (self.dial)(address).await {
+                Ok(stream) => return Ok(stream),
+                Err(error) => first_error = first_error.or(Some(error)),
+            }
+        }
+        Err(TargetError::Dial(first_error.unwrap_or_else(|| io::ErrorKind::AddrNotAvailable.into())))
+    }
+
+    async fn encrypt(&self, stream: Box<dyn Stream>, options: &TargetTls) -> io::Result<Box<dyn Stream>> {
+        let name = options.server_name.as_ref().unwrap_or(&self.endpoint.domain);
+        let name = ServerName::try_from(name.clone()).map_err(io::Error::other)?;
+        let options = options.clone();
+        // Loading the system's CAs reads files.
+        let load =
+            move || async move { boxed::spawn_blocking(move || connector(&options)).await.map_err(io::Error::other)? };
+        let stream = self.connector.get_or_try_init(load).await?.connect(name, stream).await?;
+        Ok(Box::new(stream))
+    }
+}
+
+impl Connection {
+    /// Keeps the connection for another request.
+    pub fn release(self) {
+        let mut idle = lock(&self.backend.idle);
+        if idle.len() == MAX_IDLE {
+            idle.remove(0);
+        }
+        idle.push((self.sender, Instant::now()));
+    }
+}
+
+fn connector(options: &TargetTls) -> io::Result<TlsConnector> {
+    let config = match &options.ca {
+        Some(pem) => TrustStore::only(pem)?.client_config(),
+        None if options.skip_verify => {
+            tls::client_config(Arc::new(CertificateVerifier::new(&tls::provider(), |_, _| Ok(()))))
+        }
+        None => TrustStore::system().client_config(),
+    };
+    Ok(TlsConnector::from(Arc::new(config)))
+}

@@ -1,0 +1,95 @@
+//! The bodies that pass through the proxy. Each keeps its request open, and holds one frame at a time.
+
+use crate::backend::Connection;
+use crate::leases::OpenRequest;
+use bytes::Bytes;
+use hyper::body::{Body, Frame, Incoming, SizeHint};
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll};
+
+type Polled = Poll<Option<hyper::Result<Frame<Bytes>>>>;
+
+/// A visitor's upload, which may outlast the response. The default is empty.
+#[derive(Default)]
+pub struct RequestBody(Option<(Incoming, Arc<OpenRequest>)>);
+
+pub struct ResponseBody(Origin);
+
+enum Origin {
+    Proxy(Bytes),
+    Target { body: Incoming, connection: Option<Connection>, _request: Arc<OpenRequest> },
+}
+
+impl RequestBody {
+    pub fn new(body: Incoming, request: &Arc<OpenRequest>) -> Self {
+        Self((!body.is_end_stream()).then(|| (body, request.clone())))
+    }
+}
+
+impl Body for RequestBody {
+    type Data = Bytes;
+    type Error = hyper::Error;
+
+    fn poll_frame(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Polled {
+        match &mut self.get_mut().0 {
+            Some((body, _)) => Pin::new(body).poll_frame(cx),
+            None => Poll::Ready(None),
+        }
+    }
+
+    fn is_end_stream(&self) -> bool {
+        self.0.as_ref().is_none_or(|(body, _)| body.is_end_stream())
+    }
+
+    fn size_hint(&self) -> SizeHint {
+        self.0.as_ref().map_or(SizeHint::with_exact(0), |(body, _)| body.size_hint())
+    }
+}
+
+impl ResponseBody {
+    pub fn own(bytes: Bytes) -> Self {
+        Self(Origin::Proxy(bytes))
+    }
+
+    /// Wraps a target's body. Dropping it returns the connection to its pool, if one is given.
+    pub fn forwarded(body: Incoming, connection: Option<Connection>, request: Arc<OpenRequest>) -> Self {
+        Self(Origin::Target { body, connection, _request: request })
+    }
+}
+
+impl Body for ResponseBody {
+    type Data = Bytes;
+    type Error = hyper::Error;
+
+    fn poll_frame(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Polled {
+        match &mut self.get_mut().0 {
+            Origin::Proxy(bytes) => Poll::Ready((!bytes.is_empty()).then(|| Ok(Frame::data(std::mem::take(bytes))))),
+            Origin::Target { body, .. } => Pin::new(body).poll_frame(cx),
+        }
+    }
+
+    fn is_end_stream(&self) -> bool {
+        match &self.0 {
+            Origin::Proxy(bytes) => bytes.is_empty(),
+            Origin::Target { body, .. } => body.is_end_stream(),
+        }
+    }
+
+    fn size_hint(&self) -> SizeHint {
+        match &self.0 {
+            Origin::Proxy(bytes) => SizeHint::with_exact(bytes.len() as u64),
+            Origin::Target { body, .. } => body.size_hint(),
+        }
+    }
+}
+
+impl Drop for ResponseBody {
+    fn drop(&mut self) {
+        if let Origin::Target { connection, .. } = &mut self.0
+            && let Some(connection) = connection.take()
+        {
+            connection.release();
+        }
+    }
+}

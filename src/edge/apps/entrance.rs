@@ -1,0 +1,138 @@
+//! Terminates TLS for a visitor's connection, and serves HTTP/1.1 or HTTP/2 on it.
+
+use crate::service::{Client, ConnectionService};
+use crate::visitor_stream::{Activity, VisitorStream};
+use crate::{Gate, Shared, runtime};
+use futures::FutureExt;
+use futures::future::BoxFuture;
+use hyper::server::conn::{http1, http2};
+use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
+use quorumscale_certificates::acme::ACME_TLS;
+use quorumscale_certificates::served_certificate;
+use quorumscale_limits::SourceNetwork;
+use quorumscale_util::boxed::SpawnBoxed;
+use rustls::server::ResolvesServerCert;
+use std::net::IpAddr;
+use std::pin::{Pin, pin};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::net::TcpStream;
+use tokio_rustls::TlsAcceptor;
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::AbortOnDropHandle;
+
+const H2: &[u8] = b"h2";
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(15);
+/// The time limit for the head of an HTTP/1.1 request, which includes the pause after the previous one.
+const HEAD_TIMEOUT: Duration = Duration::from_secs(60);
+/// Leaves room for applications that keep tokens in their cookies.
+const MAX_HEAD: usize = 64 * 1024;
+const MAX_STREAMS: u32 = 128;
+/// The bytes that are buffered for each direction of a request.
+pub const BUFFER: usize = 128 * 1024;
+/// The upload data in flight on an HTTP/2 connection. One blocked upload can only take half of it.
+const UPLOAD_WINDOW: u32 = 2 << 20;
+
+/// Serves visitors' connections. Clones share everything.
+#[derive(Clone)]
+pub struct Entrance {
+    shared: Arc<Shared>,
+    gate: Arc<dyn Gate>,
+    acceptor: TlsAcceptor,
+}
+
+/// A new connection whose server name is an application's domain.
+pub struct Arrival {
+    pub stream: TcpStream,
+    /// The bytes that were already read from the stream.
+    pub hello: Vec<u8>,
+    pub app: u64,
+    pub address: IpAddr,
+    /// The visitor's network, or `None` if a trusted proxy hides it.
+    pub source: Option<SourceNetwork>,
+}
+
+impl Entrance {
+    pub(crate) fn new(shared: Arc<Shared>, gate: Arc<dyn Gate>, certificates: Arc<dyn ResolvesServerCert>) -> Self {
+        let acceptor = served_certificate::acceptor(certificates, &[ACME_TLS]);
+        let mut config = rustls::ServerConfig::clone(acceptor.config());
+        config.alpn_protocols.insert(0, H2.to_vec());
+        Self { shared, gate, acceptor: TlsAcceptor::from(Arc::new(config)) }
+    }
+
+    /// Serves a connection on the visitors' threads until it closes. Dropping the future closes it.
+    pub fn serve(&self, arrival: Arrival) -> BoxFuture<'static, ()> {
+        let task = AbortOnDropHandle::new(runtime::handle().spawn_boxed(self.clone().run(arrival)));
+        task.map(drop).boxed()
+    }
+
+    async fn run(self, Arrival { stream, hello, app, address, source }: Arrival) {
+        // The socket is still registered with the runtime that accepted it.
+        let Ok(stream) = stream.into_std().and_then(TcpStream::from_std) else { return };
+        let (close, activity) = (self.shared.stop.child_token(), Activity::default());
+        let _closes_websocket = close.clone().drop_guard();
+        let stream = VisitorStream::new(stream, hello.into(), activity.clone(), close.clone().drop_guard());
+        let idle_timeout = self.shared.env.idle_timeout;
+        let client = Client { app, address, source, close: close.clone(), drain: CancellationToken::new() };
+        // A separate task keeps the traffic from polling the idle timer.
+        let _http = AbortOnDropHandle::new(quorumscale_util::boxed::spawn(self.serve_http(stream, client)));
+        tokio::select! {
+            () = close.cancelled() => {}
+            () = activity.idle_for(idle_timeout) => {}
+        }
+    }
+
+    async fn serve_http(self, stream: VisitorStream, client: Client) {
+        let (address, drain) = (client.address, client.drain.clone());
+        let mut stream = match tokio::time::timeout(HANDSHAKE_TIMEOUT, self.acceptor.accept(stream)).await {
+            Ok(Ok(stream)) => stream,
+            Ok(Err(error)) => return tracing::debug!(%address, %error, "a visitor's TLS handshake failed"),
+            Err(_) => return tracing::debug!(%address, "a visitor's TLS handshake timed out"),
+        };
+        let protocol = stream.get_ref().1.alpn_protocol();
+        if protocol == Some(ACME_TLS) {
+            return;
+        }
+        let is_http2 = protocol == Some(H2);
+        stream.get_mut().1.set_buffer_limit(Some(BUFFER));
+        let (stream, service) = (TokioIo::new(stream), ConnectionService::new(self.shared, self.gate, client));
+        let result = if is_http2 {
+            let connection = http2::Builder::new(TokioExecutor::new())
+                .timer(TokioTimer::new())
+                .max_concurrent_streams(MAX_STREAMS)
+                .max_header_list_size(MAX_HEAD as u32)
+                .max_send_buf_size(BUFFER)
+                .initial_connection_window_size(UPLOAD_WINDOW)
+                .initial_stream_window_size(UPLOAD_WINDOW / 2)
+                .serve_connection(stream, service);
+            until_drained(connection, &drain, |connection| connection.graceful_shutdown()).await
+        } else {
+            let connection = http1::Builder::new()
+                .timer(TokioTimer::new())
+                .header_read_timeout(HEAD_TIMEOUT)
+                .max_header_size(MAX_HEAD)
+                .max_buf_size(BUFFER)
+                .serve_connection(stream, service)
+                .with_upgrades();
+            until_drained(connection, &drain, |connection| connection.graceful_shutdown()).await
+        };
+        if let Err(error) = result {
+            tracing::debug!(%address, %error, "a visitor's connection closed with an error");
+        }
+    }
+}
+
+/// Runs a connection. Once `drain` is canceled, it only finishes its open requests.
+async fn until_drained<C: Future>(
+    connection: C,
+    drain: &CancellationToken,
+    shut_down: impl FnOnce(Pin<&mut C>),
+) -> C::Output {
+    let mut connection = pin!(connection);
+    tokio::select! {
+        output = connection.as_mut() => return output,
+        () = drain.cancelled() => {}
+    }
+    shut_down(connection.as_mut());
+    connection.await
+}

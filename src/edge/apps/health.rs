@@ -1,0 +1,145 @@
+//! Checks the targets from this replica. Each replica decides for itself, because its path to a target may differ.
+
+use crate::backend::{Backend, TargetError};
+use crate::body::RequestBody;
+use crate::headers::{X_FORWARDED_HOST, X_FORWARDED_PROTO};
+use crate::lock;
+use crate::upstream::Upstream;
+use http::{HeaderValue, Request, StatusCode, header};
+use quorumscale_util::boxed;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
+
+const INTERVAL: Duration = Duration::from_secs(5);
+/// The minimum time between the checks that failing or slow requests ask for.
+const MIN_INTERVAL: Duration = Duration::from_secs(1);
+const DIAL_TIMEOUT: Duration = Duration::from_secs(3);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
+/// The time for which connection attempts must time out before the requests that wait for the target fail.
+const GONE_AFTER: Duration = Duration::from_secs(15);
+
+/// The result of a target's health check.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub enum TargetHealth {
+    /// The target has not been checked yet.
+    #[default]
+    Unknown,
+    Healthy {
+        status: u16,
+        latency: Duration,
+    },
+    /// The problem, and how to fix it.
+    Failing(String),
+}
+
+#[derive(Default)]
+pub struct Health {
+    /// Mirrors the latest result, which requests read without the lock.
+    is_failing: AtomicBool,
+    is_check_requested: AtomicBool,
+    checks: Mutex<Checks>,
+}
+
+#[derive(Default)]
+struct Checks {
+    latest: TargetHealth,
+    last_start: Option<Instant>,
+    is_running: bool,
+    /// The time since which every connection attempt has timed out.
+    silent_since: Option<Instant>,
+}
+
+impl Health {
+    pub fn latest(&self) -> TargetHealth {
+        lock(&self.checks).latest.clone()
+    }
+
+    pub fn is_failing(&self) -> bool {
+        self.is_failing.load(Ordering::Relaxed)
+    }
+
+    /// Returns true if the target's host has stopped responding, so its open connections won't report an error either.
+    pub fn is_gone(&self) -> bool {
+        lock(&self.checks).silent_since.is_some_and(|since| since.elapsed() >= GONE_AFTER)
+    }
+
+    pub fn request_check(&self) {
+        self.is_check_requested.store(true, Ordering::Relaxed);
+    }
+
+    pub fn record_dial(&self, has_timed_out: bool) {
+        let mut checks = lock(&self.checks);
+        checks.silent_since = has_timed_out.then_some(checks.silent_since.unwrap_or_else(Instant::now));
+    }
+
+    /// Stores and returns the result of a check, or of a request's failed connection attempt.
+    pub fn record(&self, upstream: &Upstream, result: Result<(StatusCode, Duration), &TargetError>) -> TargetHealth {
+        let health = match result {
+            Ok((status, latency)) => TargetHealth::Healthy { status: status.as_u16(), latency },
+            Err(error) => TargetHealth::Failing(error.to_string()),
+        };
+        let was_failing = {
+            let mut checks = lock(&self.checks);
+            checks.latest = health.clone();
+            self.is_failing.swap(result.is_err(), Ordering::Relaxed)
+        };
+        let app = upstream.app.name.label();
+        match (was_failing, result) {
+            (false, Err(error)) => tracing::warn!(app, %error, "a target of an application is failing"),
+            (true, Ok(_)) => tracing::info!(app, "a target of an application has recovered"),
+            _ => {}
+        }
+        health
+    }
+
+    /// Returns true if a check is due, which the caller must then run.
+    fn start_if_due(&self) -> bool {
+        let mut checks = lock(&self.checks);
+        let interval = if self.is_check_requested.load(Ordering::Relaxed) { MIN_INTERVAL } else { INTERVAL };
+        if checks.is_running || checks.last_start.is_some_and(|start| start.elapsed() < interval) {
+            return false;
+        }
+        checks.is_running = true;
+        checks.last_start = Some(Instant::now());
+        self.is_check_requested.store(false, Ordering::Relaxed);
+        true
+    }
+}
+
+pub fn check_if_due(upstream: &Arc<Upstream>, backend: &Arc<Backend>) {
+    if backend.health.start_if_due() {
+        let (upstream, backend) = (upstream.clone(), backend.clone());
+        boxed::spawn(backend.retired.clone().run_until_cancelled_owned(async move {
+            check(upstream, backend.clone()).await;
+            lock(&backend.health.checks).is_running = false;
+        }));
+    }
+}
+
+/// Checks a target, and records the result.
+pub async fn check(upstream: Arc<Upstream>, backend: Arc<Backend>) -> TargetHealth {
+    let started = Instant::now();
+    let result = probe(&upstream, &backend).await;
+    backend.health.record(&upstream, result.as_ref().map(|status| (*status, started.elapsed())))
+}
+
+/// Sends the check's request. It uses a new connection, because an open one doesn't show that the port is reachable.
+async fn probe(upstream: &Upstream, backend: &Arc<Backend>) -> Result<StatusCode, TargetError> {
+    let path = upstream.app.spec.health_path.as_deref();
+    let mut request = Request::new(RequestBody::default());
+    *request.uri_mut() = path.and_then(|path| path.parse().ok()).unwrap_or_default();
+    request.headers_mut().extend([
+        (header::HOST, upstream.host.clone()),
+        (header::USER_AGENT, HeaderValue::from_static("quorumscale-health-check")),
+        (header::CONNECTION, HeaderValue::from_static("close")),
+        (X_FORWARDED_HOST, upstream.domain.clone()),
+        (X_FORWARDED_PROTO, HeaderValue::from_static("https")),
+    ]);
+    let mut connection = backend.connect(DIAL_TIMEOUT).await?;
+    let response = tokio::time::timeout(RESPONSE_TIMEOUT, connection.sender.send_request(request)).await;
+    let status = response.map_err(|_| TargetError::NoResponse)?.map_err(TargetError::Http)?.status();
+    // The check has no identity, so an application may well refuse it at its root.
+    let first_failure = if path.is_some() { 400 } else { 500 };
+    if status.as_u16() < first_failure { Ok(status) } else { Err(TargetError::Status(status)) }
+}

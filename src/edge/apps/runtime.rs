@@ -1,0 +1,24 @@
+//! The threads that serve visitors. They are separate from the replica's workers, so a flood can't delay maps or relays.
+
+use std::sync::LazyLock;
+use tokio::runtime::{Builder, Handle, Runtime};
+
+/// Returns the visitors' runtime, which starts with the first visitor.
+pub fn handle() -> Handle {
+    static RUNTIME: LazyLock<Option<Runtime>> = LazyLock::new(|| {
+        // `tailscaled` needs at least as much CPU time for the same traffic.
+        let threads = std::thread::available_parallelism().map_or(1, |cores| cores.get().div_ceil(2));
+        let mut builder = Builder::new_multi_thread();
+        builder.worker_threads(threads).thread_name("apps").on_thread_start(lower_priority).enable_all();
+        let runtime = builder.build();
+        runtime.inspect_err(|error| tracing::warn!(%error, "cannot start separate threads for applications")).ok()
+    });
+    RUNTIME.as_ref().map_or_else(Handle::current, |runtime| runtime.handle().clone())
+}
+
+/// Gives Raft and the control plane about three times this thread's share of a busy core.
+fn lower_priority() {
+    // Other systems would lower the priority of the whole process.
+    #[cfg(target_os = "linux")]
+    let _ = rustix::process::nice(5);
+}
