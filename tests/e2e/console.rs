@@ -1,6 +1,7 @@
 //! Drives the web console in Chromium, against real replicas and clients.
 
 mod approve;
+mod apps;
 mod audit;
 mod claims;
 mod clones;
@@ -33,12 +34,13 @@ pub const PAGE_TIMEOUT: Duration = Duration::from_secs(30);
 const VIEWPORTS: [(&str, u32, u32, &str); 3] =
     [("light", 1280, 800, "light"), ("dark", 1280, 800, "dark"), ("phone", 390, 844, "light")];
 
-pub const PAGES: [(&str, &str); 28] = [
+pub const PAGES: [(&str, &str); 29] = [
     ("overview", "#/"),
     ("machines", "#/machines"),
     ("machine", "#/machines/1"),
     ("diagnose", "#/diagnose"),
     ("services", "#/services"),
+    ("applications", "#/apps"),
     ("trash", "#/trash"),
     ("account", "#/account"),
     ("approve", "#/approve"),

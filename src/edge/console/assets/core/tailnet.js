@@ -10,6 +10,16 @@ let current = null;
 /** Returns null if the cluster has only one tailnet, or the user is a member and cannot view the cluster. */
 export const currentTailnet = () => current;
 
+let appsExist = false;
+
+/** Returns true if an application is published. Until then, the console doesn't mention applications or guests. */
+export const hasApps = () => appsExist;
+
+/** @param {boolean} exist */
+export function setHasApps(exist) {
+  appsExist = exist;
+}
+
 /** Returns the ID, name or domain in the URL. Any link can set it, and it appears in headers and commands. */
 export function requestedTailnet() {
   return (new URLSearchParams(location.search).get("tailnet") ?? "").toLowerCase().replace(/[^\w.-]/g, "_");

@@ -1,6 +1,6 @@
 // The pages of the console, in the order of the sidebar. Their modules are loaded on demand.
 
-import { currentTailnet, isHosted, isVisiting } from "../core/tailnet.js";
+import { currentTailnet, hasApps, isHosted, isVisiting } from "../core/tailnet.js";
 import { isShareLink, pathSegments } from "../core/url.js";
 
 /**
@@ -55,6 +55,18 @@ const ROUTES = [
     icon: "service",
     keywords: "hosts",
     load: () => import("../pages/services/services.js"),
+  },
+  {
+    path: "apps",
+    parent: "machines",
+    get isUnlisted() {
+      return !hasApps();
+    },
+    title: "Applications",
+    icon: "globe",
+    keywords: "publish an application web public login reverse proxy guests",
+    when: () => !isHosted(),
+    load: () => import("../pages/apps/apps.js"),
   },
   {
     path: "shares",

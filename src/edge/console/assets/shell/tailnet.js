@@ -1,7 +1,7 @@
 // Loads the cluster's summary for the shell, and shows the current tailnet if there are several.
 
 import { get } from "../core/api.js";
-import { currentTailnet, setTailnet } from "../core/tailnet.js";
+import { currentTailnet, hasApps, setHasApps, setTailnet } from "../core/tailnet.js";
 import { button } from "../ui/buttons.js";
 import { h } from "../ui/dom.js";
 import { icon } from "../ui/icons.js";
@@ -31,10 +31,11 @@ export async function loadCluster() {
   const tailnet = status.tailnet ?? null;
   if (sequence < applied) return status;
   applied = sequence;
-  const before = currentTailnet();
+  const [before, hadApps] = [currentTailnet(), hasApps()];
   setTailnet(tailnet);
+  setHasApps(Boolean(status.hasApps));
   suspension.hidden = !tailnet?.isSuspended;
-  if (JSON.stringify(before, SHOWN) !== JSON.stringify(tailnet, SHOWN))
+  if (JSON.stringify(before, SHOWN) !== JSON.stringify(tailnet, SHOWN) || hadApps !== hasApps())
     document.dispatchEvent(new CustomEvent("tailnet-changed"));
   return status;
 }
@@ -44,6 +45,7 @@ export function forgetTailnet() {
   applied = requested += 1;
   suspension.hidden = true;
   setTailnet(null);
+  setHasApps(false);
 }
 
 export const loadSwitcher = () => import("../pages/tailnets/switcher.js").catch(explainFailedImport);

@@ -4,7 +4,8 @@ import { badge } from "../../ui/badges.js";
 import { copyable } from "../../ui/copy.js";
 import { h } from "../../ui/dom.js";
 import { icon } from "../../ui/icons.js";
-import { card, definitions, help, section } from "../../ui/layout.js";
+import { card, definitions, section } from "../../ui/layout.js";
+import { requirementList } from "../../ui/requirements.js";
 
 /** @typedef {import("./types").Check} Check */
 /** @typedef {import("./types").Ingress} Ingress */
@@ -39,19 +40,14 @@ const STATES = {
 
 /** @param {Check[]} checks */
 export function requirements(checks) {
-  const items = checks.map(({ kind, state, message }) => {
-    const { title, manual } = CHECKS[kind];
-    const [label, color, name] = RESULTS[state];
-    const text = help(message, state === "ok" ? undefined : manual);
-    return h("li", {}, h("h3", {}, title), text, badge(label, color, { icon: name }));
-  });
+  const items = checks.map(({ kind, state, message }) => ({ ...CHECKS[kind], message, result: RESULTS[state] }));
   return section(
     {
       title: "Requirements",
       description: "Each replica also needs tailscaled, a public address and open ports.",
       manual: "guides/funnel#before-you-begin",
     },
-    h("ul", { class: "card funnel-checks" }, items),
+    requirementList(items),
   );
 }
 

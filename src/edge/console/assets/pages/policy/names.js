@@ -1,6 +1,7 @@
 // The names that a policy can refer to: its own definitions, the tailnet's users and services, and the built-in ones.
 
 import { get, onChange } from "../../core/api.js";
+import { hasApps } from "../../core/tailnet.js";
 import { definedNames } from "./hujson.js";
 
 /** @typedef {import("./types").Usage} Usage */
@@ -26,6 +27,7 @@ const PATTERNS = [
   [/^tag:/, { detail: "Tag", icon: "tag", usages: [...GROUP, "sshDst", "via"] }],
   [/^(group|autogroup|user):/, { detail: "Group", icon: "users", usages: GROUP }],
   [/^svc:/, { detail: "Service", icon: "service", usages: ["dst"] }],
+  [/^app:/, { detail: "Application", icon: "globe", usages: ["dst"] }],
   [/^ipset:/, { detail: "IP set", icon: "route", usages: ["src", "dst"] }],
   [/^posture:/, { detail: "Posture", icon: "shield", usages: ["posture"] }],
   [/@/, { detail: "User", icon: "user", usages: [...GROUP, "sshDst", "member"] }],
@@ -110,11 +112,17 @@ export const isNameOf = ({ name, email, providerId }, text) =>
   [name, `${name}@`, `${providerId}@`].includes(text) || (email !== "" && email.toLowerCase() === text.toLowerCase());
 
 export async function tailnetNames() {
-  const [{ users }, roles, { services }] = await Promise.all([get("/user"), get("/roles"), get("/services")]);
+  const [{ users }, roles, { services }, published] = await Promise.all([
+    get("/user"),
+    get("/roles"),
+    get("/services"),
+    hasApps() ? get("/apps") : null,
+  ]);
   // Users of different identity providers can have the same name, so prefer their email addresses.
   return [
     ...roles.users.flatMap(({ groups }) => groups),
     ...services.map(({ name }) => name),
+    ...(published?.apps ?? []).map(({ name }) => `app:${name}`),
     ...users.map(policyName),
   ];
 }

@@ -15,7 +15,7 @@ import { restore } from "./undo.js";
 
 const RELOAD_INTERVAL = 2000;
 /** @type {Record<string, string>} */
-const KINDS = { node: "Machine", user: "User", service: "Service", tailnet: "Tailnet" };
+const KINDS = { node: "Machine", user: "User", service: "Service", app: "Application", tailnet: "Tailnet" };
 
 /** @type {import("../../types").Page} */
 export default async function trashPage(app) {

@@ -1,5 +1,6 @@
 // The columns of the users table.
 
+import { hasApps } from "../../core/tailnet.js";
 import { href } from "../../core/url.js";
 import { avatar, badge, badges, statusDot } from "../../ui/badges.js";
 import { h } from "../../ui/dom.js";
@@ -7,6 +8,7 @@ import { count, date, relativeTime } from "../../ui/format.js";
 import { menu } from "../../ui/menu.js";
 import { cell } from "../../ui/table.js";
 import { ROLES, deleteUser, disableUser, editRole, enableUser, renameUser } from "./actions.js";
+import { setGuest } from "./apps.js";
 import { editGroups } from "./groups.js";
 import { inviteAgain } from "./invites.js";
 import { mergeUser, offboardUser, setEndDate } from "./lifecycle.js";
@@ -55,15 +57,19 @@ function profile({ user }) {
   );
 }
 
+/** @param {UserSummary["access"]} access */
+export const roleLabel = ({ role, guest }) =>
+  guest ? "Guest" : (ROLES.find(({ value }) => value === role)?.label ?? role);
+
 /** @param {UserSummary} row */
-function roleAndGroups({ access: { role, groups: stored }, groups = stored }) {
+function roleAndGroups({ access, groups = access.groups }) {
   const list = badges(
     groups.map((group) => badge(h("a", { href: href(`groups/${encodeURIComponent(group)}`) }, group))),
   );
   return h(
     "div",
     {},
-    ROLES.find(({ value }) => value === role)?.label ?? role,
+    roleLabel(access),
     groups.length > MAX_GROUPS
       ? h("details", {}, h("summary", {}, count(groups.length, "group")), list)
       : groups.length > 0 && h("div", {}, list),
@@ -136,6 +142,8 @@ export function edits({ user, access, hasAccount = false, endsAt }, reload) {
       writes: true,
       action: () => editRole(user, access.role).then(reload),
     },
+    (access.guest || (hasApps() && access.role === "member")) &&
+      item(access.guest ? "Make member" : "Make guest", "globe", () => setGuest(user, !access.guest)),
     item("Edit groups", "users", () => editGroups(user)),
     !access.disabled &&
       (hasAccount || !user.provider) &&

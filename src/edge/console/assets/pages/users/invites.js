@@ -2,6 +2,7 @@
 
 import { get, request, resync } from "../../core/api.js";
 import { follow } from "../../core/follow.js";
+import { hasApps } from "../../core/tailnet.js";
 import { button, writeButton } from "../../ui/buttons.js";
 import { copyable } from "../../ui/copy.js";
 import { confirm, dialog } from "../../ui/dialog.js";
@@ -23,6 +24,7 @@ const NAME = {
   required: true,
 };
 const EMAIL = { name: "email", label: "Email address", type: "email", placeholder: "Optional" };
+const GUEST = { value: "guest", label: "Guest (applications only)" };
 
 /** @param {Invite} invite */
 function showLink(invite) {
@@ -48,7 +50,9 @@ function showLink(invite) {
       date(expiresAt),
       ".",
       isExistingUser && ` Anyone who opens it can sign in as the existing user ${user}.`,
-      ` Their role is ${ROLES.find(({ value }) => value === role)?.label ?? role}.`,
+      invite.guest
+        ? " They are a guest, who can open only the applications that are granted to them."
+        : ` Their role is ${ROLES.find(({ value }) => value === role)?.label ?? role}.`,
     ),
     copyable(url ?? ""),
     invite.certificateFingerprint && [
@@ -66,10 +70,12 @@ export async function inviteUser() {
     {
       name: "role",
       label: "Role",
-      options: [{ value: "", label: "Unchanged (Member for a new user)" }, ...ROLES],
+      options: [{ value: "", label: "Unchanged (Member for a new user)" }, ...(hasApps() ? [GUEST] : []), ...ROLES],
     },
   ];
-  const invite = await form("Invite a user", fields, "Create link", (values) => request("POST", "/invites", values));
+  const invite = await form("Invite a user", fields, "Create link", (values) =>
+    request("POST", "/invites", values.role === GUEST.value ? { ...values, role: "", guest: true } : values),
+  );
   if (invite) await showLink(/** @type {Invite} */ (invite));
 }
 

@@ -2,6 +2,7 @@
 
 import { get } from "../../core/api.js";
 import { follow } from "../../core/follow.js";
+import { hasApps } from "../../core/tailnet.js";
 import { href } from "../../core/url.js";
 import { linkButton, writeButton } from "../../ui/buttons.js";
 import { h, show } from "../../ui/dom.js";
@@ -18,8 +19,8 @@ import { loadMeanings } from "../policy/namesakes.js";
 import { editablePolicy } from "../policy/save.js";
 import { nameList } from "../policy/tables.js";
 import { accessHistory, accessSection } from "./access.js";
-import { ROLES } from "./actions.js";
-import { edits, ownedBy, status } from "./columns.js";
+import { appsSection } from "./apps.js";
+import { edits, ownedBy, roleLabel, status } from "./columns.js";
 import { assetLabel, offboardUser } from "./lifecycle.js";
 
 const LIMIT = 10;
@@ -32,12 +33,13 @@ const BACK = { label: "Users", href: "#/users" };
 async function load(app, id) {
   const [summary] = /^\d+$/.test(id) ? (await get(`/user/search?id=${id}`)).users : [];
   if (!summary) return null;
-  const [machines, owned, policy, records, means] = await Promise.all([
+  const [machines, owned, policy, records, means, opened] = await Promise.all([
     get(`/machines?userId=${id}&limit=${LIMIT}`),
     app.session.role === "admin" ? get(`/user/${id}/assets`) : null,
     editablePolicy(),
     fetchEntries({ resource: `user:${id}` }, LIMIT, null),
     loadMeanings(),
+    hasApps() ? get(`/user/${id}/apps`) : null,
   ]);
   return {
     summary,
@@ -46,6 +48,7 @@ async function load(app, id) {
     policy,
     records,
     means,
+    apps: opened?.apps,
   };
 }
 
@@ -64,7 +67,7 @@ export async function personPage(app, id) {
           page,
           pageHeader({ title: "User not found", description: "They may have been deleted or merged.", back: BACK }),
         );
-      const { summary, machines, credentials, policy, records, means } = data;
+      const { summary, machines, credentials, policy, records, means, apps } = data;
       const { user, access, groups } = summary;
       const defined = definedNames(policy, "groups");
       /** @param {string[]} names */
@@ -81,7 +84,7 @@ export async function personPage(app, id) {
           {},
           definitions([
             ["Status", status(summary)],
-            ["Role", ROLES.find(({ value }) => value === access.role)?.label],
+            ["Role", roleLabel(access)],
             ["Groups", groups.length ? nameList(groups) : "None"],
             [
               "Signs in with",
@@ -99,7 +102,9 @@ export async function personPage(app, id) {
           },
           machineTable(machines.machines),
         ),
-        accessSection(app, policy, subject(groups)),
+        apps && appsSection(apps),
+        // A guest has no machines, so network rules don't apply.
+        !access.guest && accessSection(app, policy, subject(groups)),
         credentials &&
           section(
             { title: "Credentials", description: "What they own, created or could read." },
