@@ -1,7 +1,9 @@
 //! The `apps` commands.
 
 mod save;
+mod status;
 mod tokens;
+mod visits;
 
 use super::context::Context;
 use super::error::Error;
@@ -16,7 +18,9 @@ pub(super) const EXAMPLES: &[&str] = &[
     "apps create wiki --domain wiki.example.com --target svc:wiki:80 --allow group:staff",
     "apps update wiki --allow guest@example.org --public-path /api/hooks",
     "apps show wiki",
+    "apps status wiki",
     "apps access wiki",
+    "apps visits wiki",
     "apps delete wiki",
     "apps tokens create wiki --user alice --description backups",
 ];
@@ -32,6 +36,8 @@ enum Command {
     /// Publish a web application behind the tailnet's login
     ///
     /// Visitors need only a browser. With --allow, the command shows who gains access, and adds a grant to the policy.
+    /// It then waits for the ingress, the DNS record, the certificate and a response from the target, and fails if one
+    /// of them needs your help. The application stays saved, and the replicas keep trying.
     #[command(visible_aliases = ["c", "new"])]
     Create(save::Save),
     /// Change an application, or who may open it
@@ -44,6 +50,10 @@ enum Command {
     /// Show an application and its targets
     #[command(visible_alias = "get")]
     Show(Selector),
+    /// Check the ingress, the DNS record, the certificate and the targets of an application
+    Status(status::Status),
+    /// List who recently opened an application through this replica
+    Visits(Selector),
     /// List the users who may open an application, and why
     Access(Selector),
     /// Delete an application, and revoke its tokens
@@ -72,6 +82,8 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
         Command::Update(args) => save::run(context, args, false).await,
         Command::List => list(context).await,
         Command::Show(Selector { name }) => show(context, &name).await,
+        Command::Status(args) => status::run(context, args).await,
+        Command::Visits(Selector { name }) => visits::run(context, &name).await,
         Command::Access(Selector { name }) => access(context, &name).await,
         Command::Delete { app: Selector { name }, preview } => delete(context, &name, &preview).await,
         Command::Tokens(command) => tokens::run(context, command).await,

@@ -63,9 +63,19 @@ pub(super) struct Save {
     /// Show the change, and change nothing
     #[arg(long)]
     dry_run: bool,
+    #[command(flatten)]
+    wait: super::status::Wait,
 }
 
 impl Save {
+    /// Returns true if the change can affect whether the application responds. Revoking access must succeed even if
+    /// it doesn't.
+    fn changes_route(&self) -> bool {
+        let options =
+            [&self.domain, &self.health_path, &self.host_header, &self.scheme, &self.tls_server_name, &self.tls_ca];
+        options.iter().any(|option| option.is_some()) || self.target.is_some() || self.tls_verify
+    }
+
     fn request(&self) -> Result<AppRequest, Error> {
         let read = |path: &String| if path.is_empty() { Ok(String::new()) } else { read_text(Path::new(path)) };
         Ok(AppRequest {
@@ -115,7 +125,8 @@ pub(super) async fn run(context: &mut Context<'_>, args: Save, is_new: bool) -> 
         warn(context, &saved);
     }
     let verb = if is_new { "created" } else { "updated" };
-    context.show(sanitize(&format!("Application {} {verb}: {}", saved.app.name, saved.app.url)), &saved)
+    context.show(sanitize(&format!("Application {} {verb}: {}", saved.app.name, saved.app.url)), &saved)?;
+    if args.changes_route() { args.wait.until_ready(context, &saved.app.name).await } else { Ok(()) }
 }
 
 fn warn(context: &mut Context<'_>, result: &AppResult) {

@@ -1,6 +1,8 @@
 //! Web applications, and the users who may open them.
 
+pub mod status;
 pub(crate) mod tokens;
+pub mod visits;
 
 use crate::Options;
 use crate::nodes::listing::scan;
@@ -40,6 +42,25 @@ pub(crate) fn operations() -> Vec<Operation> {
             .errors(&[404]),
         operation!(V1::listAppUsers, get, "/apps/{name}/access", "Lists the users who may open an application", access)
             .expensive(),
+        operation!(V1::getAppStatus, get, "/apps/{name}/status", "Checks that an application works", status::show)
+            .description("Checks the ingresses, the DNS record, the certificate, the targets and the policy.")
+            .expensive(),
+        operation!(
+            V1::retryAppCertificate,
+            post,
+            "/apps/{name}/retry-certificate",
+            "Orders a certificate that has failed again now",
+            status::retry
+        )
+        .not_audited("it only brings forward a retry that is automatic")
+        .errors(&[404]),
+        operation!(
+            V1::listAppVisits,
+            get,
+            "/apps/{name}/visits",
+            "Lists the recent visits through this replica",
+            visits::list
+        ),
         operation!(
             V1::setUserGuest,
             post,

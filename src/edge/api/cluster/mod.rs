@@ -203,6 +203,9 @@ pub struct ClusterAnswer {
     pub nodes_online: usize,
     /// Whether an access policy is set.
     pub has_policy: bool,
+    /// Whether an application is published.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_apps: bool,
     /// Whether the policy has rules, and none of them lets everyone reach everything.
     #[serde(default)]
     pub restricts_access: bool,
@@ -266,6 +269,7 @@ async fn status(
         nodes: view.node_count(),
         nodes_online: view.online_count(),
         has_policy: view.policy().is_some_and(|policy| !policy.text.trim().is_empty()),
+        has_apps: quorumscale_state::apps::exist(&view),
         restricts_access: options.policies.in_force(&view).restricts_access(),
         inbox: crate::inbox::pending_count(&view, &principal) + crate::people::access::pending_count(&view),
         pending: view.pending_logins(now).count()

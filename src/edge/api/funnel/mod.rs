@@ -131,7 +131,7 @@ fn status(options: &Options, local: Option<&LocalSettings>, view: &View) -> Funn
 }
 
 /// Capitalizes an error message and adds a period. The name of a program or a setting keeps its spelling.
-fn sentence(message: &str) -> String {
+pub(crate) fn sentence(message: &str) -> String {
     let mut text = format!("{}.", message.trim_end_matches('.'));
     let first = message.split(' ').next().unwrap_or_default();
     if !first.is_empty() && first != "tailscaled" && first.bytes().all(|byte| byte.is_ascii_lowercase()) {

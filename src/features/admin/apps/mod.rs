@@ -1,5 +1,6 @@
 //! Publishes web applications, and reports who may open them.
 
+pub mod certificates;
 mod grants;
 mod request;
 pub mod tokens;

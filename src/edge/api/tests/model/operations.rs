@@ -20,7 +20,7 @@ const V1: &Rules = &[
         listPendingAuth listInbox getLoginServer isLockEnabled diagnose getNodeConnectivity"),
     (Auditor, "", "listFunnelDomains \
         listAbsentNodes \
-        listApps getApp listAppUsers listUserApps listAppTokens \
+        getAppStatus listAppVisits listApps getApp listAppUsers listUserApps listAppTokens \
         listGroups \
         getHttps \
         listAccessRequests listOrphans listUserAssets listScimConnections \
@@ -40,7 +40,7 @@ const V1: &Rules = &[
         removeNameservers setBaseDomain changeSettings"),
     (Admin, "", "setFunnelDomain deleteFunnelDomain \
         previewShare \
-        createApp updateApp deleteApp setUserGuest createAppToken revokeAppToken \
+        retryAppCertificate createApp updateApp deleteApp setUserGuest createAppToken revokeAppToken \
         enableHttps disableHttps listEmails adoptCredential grantAccess \
         listUserInvites inviteUser revokeUserInvite approveAccessRequest closeAccessRequest offboardUser \
         mergeUser moveProvider previewSettings revokeApiKeyChain setUserEndDate connectScim disconnectScim \
