@@ -1,5 +1,6 @@
 //! Starts the server's components in order, and stops them in reverse.
 
+mod app_health;
 mod apps;
 mod backup_settings;
 mod body_timeout;
@@ -200,6 +201,7 @@ async fn serve(mut config: Config, attempt: &mut Option<Attempt>) -> Result<(), 
         config: &config,
         relay: relay.as_ref(),
         acme: acme.as_ref(),
+        proxy: &proxy,
         own_certificate: own_certificate.clone(),
     };
     let routers = components.routers(recorder).await;
@@ -260,6 +262,7 @@ async fn serve(mut config: Config, attempt: &mut Option<Attempt>) -> Result<(), 
     spawn_cancellable(&stop, join_check::run(cluster.clone(), config.clone(), live.clone(), join_problem));
     spawn_cancellable(&stop, dns_records::run(cluster.clone(), live.clone()));
     spawn_cancellable(&stop, dns_records::applications::run(cluster.clone(), live.clone()));
+    spawn_cancellable(&stop, app_health::run(cluster.clone(), proxy));
     spawn_cancellable(&stop, ownership::run(cluster.clone(), live.clone()));
     spawn_restarting(&stop, &cluster, "traffic sampling", move |it| sampler::run(it, history.clone()));
     let (grace, stopped) = (config.get(key::OFFLINE_GRACE), stop.clone());

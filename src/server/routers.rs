@@ -40,12 +40,14 @@ pub(super) struct Components<'a> {
     pub config: &'a Config,
     pub relay: Option<&'a relay::RelayParts>,
     pub acme: Option<&'a acme::Acme>,
+    pub proxy: &'a quorumscale_apps::Proxy,
     pub own_certificate: Option<Arc<SelfSigned>>,
 }
 
 impl Components<'_> {
     pub async fn routers(self, recorder: metrics::Handle) -> Routers {
-        let Self { sites, config, relay, acme, own_certificate } = self;
+        let Self { sites, config, relay, acme, proxy, own_certificate } = self;
+        let proxy = Extension(proxy.clone());
         let ((api, local), pages) = (sites.default.api_parts.clone(), sites.default.pages().await);
         let debug::TailnetParts { cluster, policies, hub, config: live } = &sites.default.debug();
         let (server_url, hosts) = (api.server_url.clone(), pages.hosts.clone());
@@ -71,7 +73,7 @@ impl Components<'_> {
         }
         let network_api =
             quorumscale_api::limited(quorumscale_api::authenticated(api.clone()), cluster.clone(), config.limits)
-                .layer((Extension(local.clone()), hosted_apis.clone(), console_certificate.clone()));
+                .layer((Extension(local.clone()), hosted_apis.clone(), console_certificate.clone(), proxy.clone()));
         let public = quorumscale_pages::router(pages)
             .layer(hosted_pages)
             .merge(quorumscale_web::no_foreign_origin(network_api, hosts.clone()))
@@ -105,7 +107,7 @@ impl Components<'_> {
             former_url: FormerUrl::new(cluster.clone(), config, public.clone(), acme, server_url),
             public,
             socket: quorumscale_api::router(api)
-                .layer((Extension(local), hosted_apis, console_certificate))
+                .layer((Extension(local), hosted_apis, console_certificate, proxy))
                 .merge(socket_debug)
                 .layer(from_fn(request_id::assign)),
             metrics: Listener::Metrics.declared(metrics).layer(from_fn(request_id::assign)),

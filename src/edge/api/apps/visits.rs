@@ -45,7 +45,7 @@ pub(crate) async fn list(
         user_id: entry.user_id.to_string(),
         user: entry.user.clone(),
         address: entry.address.to_string(),
-        method: entry.method.to_string(),
+        method: entry.method.clone(),
         path: entry.path.clone(),
         allowed: entry.allowed,
     });

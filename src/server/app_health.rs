@@ -1,0 +1,34 @@
+//! Reports an application that this replica cannot serve in `cluster status`.
+
+use quorumscale_apps::{Proxy, TargetHealth};
+use quorumscale_cluster::{Cluster, Concern};
+use quorumscale_state::{IngressHealth, State, apps};
+use std::time::Duration;
+
+const INTERVAL: Duration = Duration::from_secs(5);
+
+/// Runs until the future is dropped.
+pub async fn run(cluster: Cluster, proxy: Proxy) {
+    loop {
+        cluster.metronome().tick(INTERVAL).await;
+        let view = cluster.view();
+        let serves = apps::exist(&view) && !view.is_witness(cluster.id());
+        let problem = match view.ingress_health(cluster.id()) {
+            _ if !serves => None,
+            IngressHealth::Healthy => without_target(&view, &proxy),
+            // The status shows a replica that is down, and a start takes a moment.
+            IngressHealth::Disabled | IngressHealth::ReplicaDown | IngressHealth::Starting => None,
+            health => Some(format!("cannot serve applications: {}", health.to_string().replace('\n', "; "))),
+        };
+        cluster.report(Concern::AppUnavailable, problem);
+    }
+}
+
+fn without_target(view: &State, proxy: &Proxy) -> Option<String> {
+    let app = apps::all(view).find(|app| {
+        let targets = proxy.target_health(app);
+        !targets.is_empty() && targets.iter().all(|health| matches!(health, TargetHealth::Failing(_)))
+    })?;
+    let name = app.name.label();
+    Some(format!("no target of the application {name} responds: see \"quorumscale apps status {name}\""))
+}
