@@ -48,6 +48,7 @@
 //! | | `derp` | The relay and its mesh, STUN and relay maps |
 //! | | `funnel` | Forwards public TLS connections to nodes through a supervised `tailscaled` |
 //! | | `apps` | The reverse proxy for applications, which gets its connections from `funnel` |
+//! | | `app_login` | Identifies the visitors of applications, and checks their access |
 //! | | `api` | The admin REST API |
 //! | | `console` | The web console's files, which call the API from the browser |
 //! | | `pages` | Login, client setup and health pages |

@@ -1,0 +1,172 @@
+//! Tests the headers that an application receives, and the cookies that it may set.
+
+use super::*;
+use quorumscale_jwt::KeySet;
+use quorumscale_state::{ProviderUser, UserAccess};
+
+const CLAIMED: [(&str, &str); 8] = [
+    ("Remote-User", "root"),
+    ("Remote-User", "root"),
+    ("Remote_User", "root"),
+    ("remote.user", "root"),
+    ("REMOTE_EMAIL", "root"),
+    ("Remote-Groups", "root"),
+    ("X-WEBAUTH-USER", "root"),
+    ("Tailscale_User_Login", "root"),
+];
+
+pub fn add_provider_user(world: &World, name: &str) -> UserId {
+    let provider_id = format!("https://idp.example.com/{name}");
+    world.write(Command::PutProviderUser(ProviderUser {
+        provider_id: provider_id.clone(),
+        name: Some(name.into()),
+        display_name: String::new(),
+        email: None,
+        profile_pic_url: String::new(),
+        shares_name: true,
+    }));
+    world.cluster.view().user_by_provider_id(&provider_id).unwrap().id
+}
+
+/// Verifies the forwarded token with the key that an application's domain publishes.
+async fn claims(world: &mut World, app: &str, reply: &Reply) -> Option<Value> {
+    let keys = world.send(app, "GET /.quorumscale/jwks.json", &[]).await;
+    let (keys, token) = (KeySet::parse(keys.text().as_bytes()).unwrap(), &reply.forwarded()["remote-token"]);
+    serde_json::from_slice(&keys.verify(token.to_str().unwrap(), |name| name == "EdDSA").ok()?).ok()
+}
+
+#[tokio::test]
+async fn application_receives_headers_and_a_token_that_only_its_key_verifies() {
+    let mut world = World::new();
+    let cookie = world.sign_in("wiki", world.ann).await;
+    let (reply, id) = (world.get("wiki", &cookie).await, world.ann.to_string());
+    for (name, value) in [
+        ("remote-user", "ann"),
+        ("remote-id", id.as_str()),
+        ("remote-email", "ann@example.com"),
+        ("remote-name", "Ann Müller"),
+        ("remote-groups", "group:staff"),
+    ] {
+        assert_eq!(reply.forwarded()[name].as_bytes(), value.as_bytes(), "{name}");
+    }
+    world.login = gate(&world.cluster);
+    let signed = claims(&mut world, "wiki", &reply).await.unwrap();
+    let (url, issued) = ("https://wiki.example.org", signed["iat"].as_i64().unwrap());
+    let expected = json!({
+        "iss": url, "aud": url, "sub": id, "iat": issued, "exp": issued + 360,
+        "preferred_username": "ann", "email": "ann@example.com", "name": "Ann Müller", "groups": ["group:staff"],
+    });
+    assert_eq!(signed, expected);
+    assert!((issued..issued + 360).contains(&(world.now().0 / 1000)));
+    assert_eq!(claims(&mut world, "photos", &reply).await, None);
+}
+
+/// CVE-2021-41230
+#[tokio::test]
+async fn connection_reuses_its_identity_until_it_changes_or_ages() {
+    let mut world = World::new();
+    let cookie = world.sign_in("wiki", world.ann).await;
+    let first = world.get("wiki", &cookie).await.visitor();
+    add_user(&world.cluster, "carol", "", "");
+    assert!(Arc::ptr_eq(&first, &world.get("wiki", &cookie).await.visitor()));
+
+    world.grant(&[], &["ann@"]);
+    let changed = world.get("wiki", &cookie).await;
+    assert!(!changed.forwarded().contains_key("remote-groups"));
+    world.later = Duration::from_secs(61);
+    assert_ne!(world.get("wiki", &cookie).await.forwarded()["remote-token"], changed.forwarded()["remote-token"]);
+
+    let bob = world.sign_in("wiki", world.bob).await;
+    assert_eq!(world.get("wiki", &bob).await.status(), 403);
+}
+
+/// CVE-2026-52845, CVE-2025-64484
+#[tokio::test]
+async fn claimed_identity_is_removed_in_every_spelling() {
+    let mut world = World::new();
+    let cookie = world.sign_in("wiki", world.ann).await;
+    let mut headers = vec![("cookie", cookie.as_str()), ("remoteness", "kept")];
+    headers.extend_from_slice(&CLAIMED);
+    let reply = world.send("wiki", "GET /", &headers).await;
+    assert!(reply.forwarded().values().all(|value| value != "root"), "{:?}", reply.forwarded());
+    assert_eq!(reply.forwarded().get_all("remote-user").iter().collect::<Vec<_>>(), ["ann"]);
+    assert_eq!(reply.forwarded()["remoteness"], "kept");
+}
+
+/// CVE-2026-30851
+#[tokio::test]
+async fn claimed_identity_is_removed_where_the_login_supplies_none() {
+    let mut world = World::new();
+    assert_eq!(world.send("wiki", "GET /api/hooks", &CLAIMED).await.forwarded(), &HeaderMap::new());
+
+    // Bob has neither an email address nor groups.
+    world.grant(&[], &["bob@"]);
+    let cookie = world.sign_in("wiki", world.bob).await;
+    let mut headers = vec![("cookie", cookie.as_str())];
+    headers.extend_from_slice(&CLAIMED);
+    let reply = world.send("wiki", "GET /", &headers).await;
+    let mut names: Vec<_> = reply.forwarded().keys().map(|name| name.as_str()).collect();
+    names.sort();
+    assert_eq!(names, ["remote-id", "remote-token", "remote-user"]);
+}
+
+/// The fault of fosrl/badger.
+#[tokio::test]
+async fn application_neither_sees_nor_sets_our_cookies() {
+    let mut world = World::new();
+    let cookie = world.sign_in("wiki", world.ann).await;
+    let reply = world.get("wiki", &format!("theme=dark;{cookie}; {NONCE_COOKIE}=1; next=/quorumscale_x")).await;
+    assert_eq!(reply.forwarded()["cookie"], "theme=dark; next=/quorumscale_x");
+    assert!(!world.get("wiki", &cookie).await.forwarded().contains_key("cookie"));
+
+    let mut headers = HeaderMap::new();
+    for value in [
+        "a=1; Path=/",
+        "__Host-quorumscale_app=x; Path=/; Secure",
+        "__HOST-Quorumscale_app_nonce =x",
+        "=__Host-quorumscale_app=x",
+        "quorumscale_session=x; Domain=example.org",
+        "next=/quorumscale_x",
+    ] {
+        headers.append("set-cookie", value.parse().unwrap());
+    }
+    world.login.filter_response(&mut headers);
+    assert_eq!(headers.get_all("set-cookie").iter().collect::<Vec<_>>(), ["a=1; Path=/", "next=/quorumscale_x"]);
+}
+
+#[tokio::test]
+async fn namesake_never_arrives_under_the_name_of_another_user() {
+    let mut world = World::new();
+    world.grant(&[], &["*"]);
+    let carol = add_provider_user(&world, "carol");
+    let cookie = world.sign_in("wiki", carol).await;
+    assert_eq!(world.get("wiki", &cookie).await.forwarded()["remote-user"], "carol");
+
+    let [ann, upper_ann, upper_carol] = ["ann", "Ann", "Carol"].map(|name| add_provider_user(&world, name));
+    assert_eq!(world.get("wiki", &cookie).await.forwarded()["remote-user"], format!("carol/{carol}"));
+    for (user, login) in [
+        (world.ann, "ann".to_owned()),
+        (ann, format!("ann/{ann}")),
+        (upper_ann, format!("Ann/{upper_ann}")),
+        (upper_carol, format!("Carol/{upper_carol}")),
+    ] {
+        let cookie = world.sign_in("wiki", user).await;
+        assert_eq!(world.get("wiki", &cookie).await.forwarded()["remote-user"], login);
+    }
+}
+
+#[tokio::test]
+async fn groups_cannot_add_others_or_overflow_a_header() {
+    let mut world = World::new();
+    let user = add_provider_user(&world, "carol");
+    world.grant(&["carol@"], &["group:staff"]);
+    let many = (0..300).map(|number| format!("group:department-{number}@idp"));
+    let groups = many.chain(["group:a,group:admins,b@idp".to_owned()]).collect();
+    let access = UserAccess { groups, ..UserAccess::default() };
+    world.write(Command::SetUserAccess { user, access, token: None, used_token: None });
+    let cookie = world.sign_in("wiki", user).await;
+    let reply = world.get("wiki", &cookie).await;
+    let groups: Vec<_> = reply.forwarded()["remote-groups"].to_str().unwrap().split(',').collect();
+    assert_eq!((groups[0], groups[groups.len() - 1]), ("group:a%2Cgroup:admins%2Cb@idp", "group:staff"));
+    assert!(reply.forwarded().values().all(|value| value.len() < 4096));
+}
