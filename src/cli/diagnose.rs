@@ -9,8 +9,12 @@ use quorumscale_api::route::V1;
 use serde_json::json;
 use std::time::Duration;
 
-pub(super) const EXAMPLES: &[&str] =
-    &["diagnose laptop server:443", "diagnose laptop root@server", "diagnose laptop 10.0.0.53:53 --proto udp"];
+pub(super) const EXAMPLES: &[&str] = &[
+    "diagnose laptop server:443",
+    "diagnose laptop root@server",
+    "diagnose laptop 10.0.0.53:53 --proto udp",
+    "diagnose alice app:wiki",
+];
 
 /// Twice the longest time that the server needs.
 const TIME_LIMIT: Duration = Duration::from_secs(30);

@@ -16,6 +16,8 @@ use std::sync::Arc;
 
 /// The port on which visitors reach every application.
 pub(super) const APP_PORT: u16 = 443;
+/// The cost of finding the selectors of one user.
+pub(super) const STEPS_PER_USER: usize = 200;
 
 /// The reason why a user may not open an application.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -65,11 +67,6 @@ impl PolicyView {
     pub fn app_groups(&self, state: &State, user: UserId, _app: &App) -> Vec<String> {
         let Some(user) = state.user(user) else { return Vec::new() };
         self.groups_of(user).cloned().collect::<BTreeSet<_>>().into_iter().collect()
-    }
-
-    /// Returns true if the policy allows all traffic because it has neither `acls` nor `grants`.
-    pub fn has_no_rules(&self) -> bool {
-        self.is_open()
     }
 }
 
@@ -186,7 +183,7 @@ pub(super) fn is_namesake(state: &State, name: &str) -> bool {
 }
 
 /// Parses the destination of a test or a query, such as `app:wiki` or `app:wiki:443`.
-pub(super) fn destination(text: &str) -> Option<AppName> {
+pub fn destination(text: &str) -> Option<AppName> {
     let name = text.strip_suffix(&format!(":{APP_PORT}")).unwrap_or(text);
     name.starts_with(AppName::PREFIX).then(|| name.parse().ok()).flatten()
 }

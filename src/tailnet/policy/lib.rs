@@ -130,7 +130,7 @@ mod visible_groups;
 mod wire_filter;
 mod wire_ssh;
 
-pub use apps::AppDenied;
+pub use apps::{AppDenied, destination as app_destination};
 pub use attr_config::{AttributeDenied, AttributeType};
 pub use attrs::{Attributes, DISABLE_HYBRID};
 pub use budget::{Budget, Cancellation};

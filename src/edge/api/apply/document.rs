@@ -22,6 +22,8 @@ pub(super) struct Document {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub services: Entries<Service>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub apps: Entries<App>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
     pub webhooks: Entries<Webhook>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub oauth_clients: Entries<OauthClient>,
@@ -50,6 +52,9 @@ pub(super) struct User {
     /// Without it, a user whom an admin has disabled stays disabled.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub disabled: Option<bool>,
+    /// Without it, a guest stays a guest.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub guest: Option<bool>,
 }
 
 #[derive(Deserialize, Serialize)]
@@ -79,6 +84,32 @@ pub(super) struct Service {
     pub display_name: String,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ipv4: Option<String>,
+}
+
+#[derive(Default, Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct App {
+    pub name: String,
+    pub domain: String,
+    pub targets: Vec<String>,
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub title: String,
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub contact: String,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub public_paths: Vec<String>,
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub health_path: String,
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub host_header: String,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub https: bool,
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub tls_server_name: String,
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub tls_ca: String,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub tls_skip_verify: bool,
 }
 
 #[derive(Default, Deserialize, Serialize)]

@@ -1,7 +1,7 @@
 //! Writes the current state as a tailnet file.
 
 use super::document::{Document, unplaced};
-use super::{clients, dns, keys, services, settings, users, webhooks};
+use super::{apps, clients, dns, keys, services, settings, users, webhooks};
 use crate::Options;
 use quorumscale_admin::error::{ErrorKind, OperationError};
 use quorumscale_state::State as View;
@@ -14,6 +14,7 @@ pub(super) fn document(options: &Options, view: &View) -> Result<String, Operati
         users: users::export(view),
         dns_records: dns::export(view),
         services: services::export(view),
+        apps: apps::export(view),
         webhooks: webhooks::export(view),
         oauth_clients: clients::export_clients(view),
         federated_identities: clients::export_identities(view),

@@ -7,6 +7,7 @@
 //! The planner runs the requests' commands on a copy of the state. The state's own rules therefore validate the whole
 //! file before anything changes, and the policy is tested with the users and services that the file adds.
 
+mod apps;
 mod clients;
 mod dns;
 mod document;
@@ -97,6 +98,7 @@ fn make_plan(options: &Options, principal: &Principal, view: &View, input: &Plan
     policy::plan(&mut planner, &document, budget);
     services::after_policy(&mut planner, rest);
     settings::plan(&mut planner, &document.settings);
+    apps::plan(&mut planner, &document.apps);
     dns::plan(&mut planner, &document.dns_records);
     webhooks::plan(&mut planner, &document.webhooks);
     clients::plan(&mut planner, &document);

@@ -6,7 +6,7 @@ use super::types::{ApplyAction, ApplyRequest, ApplyStep};
 use crate::route::V1;
 use quorumscale_admin::auth::Permission::{Administer, ManageUsers};
 use quorumscale_state::managed::{self, Kind};
-use quorumscale_state::people::{PeopleEdit, person};
+use quorumscale_state::people::{PeopleEdit, is_guest, person};
 use quorumscale_state::revision::Resource;
 use quorumscale_state::{Command, Done, Role, State as View, User, UserAccess, UserId};
 use serde_json::json;
@@ -88,7 +88,8 @@ fn check_identity(view: &View, entry: &document::User, user: &User, is_from_entr
     }
     let has_address = entry.email.as_ref().is_some_and(|it| !it.is_empty() && it.eq_ignore_ascii_case(&user.email));
     let changes_status = entry.disabled.is_some_and(|disabled| disabled != user.suspended);
-    if (changes_role || changes_status) && !is_from_entry && !has_address {
+    let changes_kind = entry.guest.is_some_and(|guest| guest != is_guest(view, user.id));
+    if (changes_role || changes_status || changes_kind) && !is_from_entry && !has_address {
         return Err(format!(
             "user {} has this name at an identity provider: if you mean them, add their address {:?} as \"email\"",
             user.id, user.email
@@ -162,6 +163,11 @@ fn change_access(
             false => Command::People(PeopleEdit::AssignRole { user: id, role }),
         })?;
     }
+    if let Some(guest) = entry.guest.filter(|guest| *guest != is_guest(&planner.state, id)) {
+        details.push(format!("guest: {} -> {guest}", !guest));
+        requests.push(ApplyRequest::to(V1::setUserGuest.at([&id])).with(json!({ "guest": guest })));
+        planner.rehearse(Command::People(PeopleEdit::SetGuest { user: id, is_guest: guest }))?;
+    }
     if disabled != user.suspended {
         details.push(format!("disabled: {} -> {disabled}", user.suspended));
         let route = if disabled { V1::disableUser } else { V1::enableUser };
@@ -228,6 +234,7 @@ pub(super) fn export(view: &View) -> Vec<Spanned<document::User>> {
             email: text(&user.email),
             role: is_editable.then_some(user.access.role),
             disabled: user.suspended.then_some(true),
+            guest: is_guest(view, user.id).then_some(true),
         })
     };
     view.users().filter_map(entry).map(unplaced).collect()

@@ -11,7 +11,9 @@
 //! | `checks`, `policy`, `route` | Check access, online status, settings, rules and routes |
 //! | `path` | Interprets the pings |
 //! | `plan` | Runs these steps, and derives the verdict |
+//! | `app` | Replaces all of them if the destination is an application, whose visitors have no node |
 
+mod app;
 mod checks;
 mod context;
 mod destination;
@@ -48,13 +50,21 @@ const MAX_RUNNING: usize = 64;
 
 #[derive(Deserialize, JsonSchema)]
 pub struct DiagnosisRequest {
-    /// The name, ID or address of the node that connects.
+    /// The name, ID or address of the node that connects, or the name of a user who opens an application.
     source: String,
-    /// A node, service or IP address with an optional port, such as `db:5432`. `USER@NODE` checks Tailscale SSH.
+    /// A node, service or IP address with an optional port, such as `db:5432`. `USER@NODE` checks Tailscale SSH, and
+    /// `app:NAME` an application.
     destination: String,
     /// `tcp` or `udp`. It requires a port, and the default is `tcp`.
     #[serde(default)]
     protocol: String,
+}
+
+impl DiagnosisRequest {
+    /// Returns the destination if it is an application.
+    pub fn app(&self) -> Option<quorumscale_state::apps::AppName> {
+        quorumscale_policy::app_destination(&self.destination)
+    }
 }
 
 pub async fn run(
@@ -65,6 +75,9 @@ pub async fn run(
     request: DiagnosisRequest,
 ) -> Result<Diagnosis, OperationError> {
     static RUNNING: Workers = Workers::new("diagnoses", MAX_RUNNING, MAX_RUNNING);
+    if let Some(name) = request.app() {
+        return app::diagnose(&view, &options.policies.in_force(&view), principal.member(), &request.source, &name);
+    }
     let question = Question::parse(&request.destination, &request.protocol)?;
     let member = principal.member();
     let source = find_source(&view, &request.source, member)?;

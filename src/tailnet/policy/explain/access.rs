@@ -25,7 +25,7 @@ use std::sync::Arc;
 /// The maximum number of node pairs that one query may cover.
 const MAX_PAIRS: usize = 10_000;
 /// The maximum number of pairs listed in a result. All pairs are counted.
-const MAX_SHOWN: usize = 50;
+pub(super) const MAX_SHOWN: usize = 50;
 
 /// The result of an access query.
 #[derive(Clone, Debug, PartialEq, JsonSchema, Serialize, Deserialize)]

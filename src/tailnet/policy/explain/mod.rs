@@ -7,6 +7,7 @@
 //! enforce nothing, so `wireguard.rs` derives their results from the client's netmap.
 
 mod access;
+mod apps;
 mod client_rules;
 pub(crate) mod connection;
 mod obstacles;
@@ -54,7 +55,7 @@ use std::sync::Arc;
 /// A query about a policy.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Question {
-    /// Whether packets from the source reach the destination. `destination` ends with a port.
+    /// Whether packets from the source reach the destination. `destination` ends with a port, or is an application.
     Access { source: String, destination: String, protocol: String },
     /// Whether the source may log in over SSH. `destination` is `USER@DST`.
     Ssh { source: String, destination: String },
@@ -143,9 +144,10 @@ pub fn explain_within(
     let state = &*quorumscale_state::policy_names::for_text(state, text);
     let mut explainer = Explainer::new(text, state, budget)?;
     let explanation = match question {
-        Question::Access { source, destination, protocol } => {
-            access::explain(&mut explainer, source, destination, protocol).map(Explanation::Access)
-        }
+        Question::Access { source, destination, protocol } => match super::apps::destination(destination) {
+            Some(app) => apps::explain(&explainer, source, app.as_str()).map(Explanation::Access),
+            None => access::explain(&mut explainer, source, destination, protocol).map(Explanation::Access),
+        },
         Question::Ssh { source, destination } => ssh::explain(&explainer, source, destination).map(Explanation::Ssh),
         Question::Route { prefix, node } => route::explain(&explainer, prefix, node).map(Explanation::Route),
         Question::Tag { tag, user } => tag::explain(&explainer, tag, user).map(Explanation::Tag),

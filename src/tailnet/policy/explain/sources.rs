@@ -45,6 +45,9 @@ pub fn allowed_sources(
 ) -> Result<AllowedSources, ExplainError> {
     let state = &*policy_names::for_text(state, text);
     let (mut explainer, mut notes) = (Explainer::new(text, state, budget)?, Vec::new());
+    if let Some(app) = crate::apps::destination(destination) {
+        return super::apps::allowed_sources(&explainer, app.as_str());
+    }
     let protocol = read_protocol(protocol)?;
     let (name, port) = read_destination(destination, protocol)?;
     let destinations = explainer.destinations(&name, &mut notes)?;

@@ -1,12 +1,9 @@
 //! Runs the assertions of `tests` that name applications.
 
 use super::super::alias::Alias;
-use super::super::apps;
+use super::super::apps::{self, STEPS_PER_USER};
 use super::super::budget::OverBudget;
 use super::{Assertion, Runner};
-
-/// The cost of finding the selectors of one user.
-const STEPS_PER_USER: usize = 200;
 
 impl Runner<'_, '_> {
     /// Checks that all users in the source may open an application, or with `deny`, that none of them may.

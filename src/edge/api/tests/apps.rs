@@ -1,0 +1,274 @@
+//! Tests applications: who may open them, their grants, tokens and guests, and `apply`.
+
+use super::callers::text;
+use super::*;
+use quorumscale_state::UserAccess;
+use quorumscale_state::apps::{self, tokens};
+
+impl World {
+    /// Creates a tailnet in which alice owns the node `web`, and bob has no node.
+    pub async fn with_web_server() -> (Self, UserId, UserId) {
+        let world = Self::new();
+        let (alice, bob) = (world.user("alice").await, world.user("bob").await);
+        world.join("web", Owner::User(alice)).await;
+        (world, alice, bob)
+    }
+
+    pub async fn publish_app(&self, name: &str, allow: &[&str]) -> Value {
+        self.ok("POST", "/apps", app(name, json!({ "allow": allow }))).await
+    }
+
+    pub fn may_open(&self, user: UserId, name: &str) -> bool {
+        let view = self.cluster.view();
+        apps::by_name(&view, name)
+            .is_some_and(|app| self.options.policies.in_force(&view).app_access(&view, user, app).is_ok())
+    }
+
+    pub fn accepts_token(&self, token: &str, name: &str) -> bool {
+        let view = self.cluster.view();
+        apps::by_name(&view, name).is_some_and(|app| tokens::verify(&view, token, app, view.clock()).is_some())
+    }
+
+    fn policy_text(&self) -> String {
+        self.cluster.view().policy().unwrap().text.clone()
+    }
+}
+
+fn app(name: &str, mut options: Value) -> Value {
+    for (field, value) in
+        [("name", json!(name)), ("domain", json!(format!("{name}.example.org"))), ("targets", json!(["web:80"]))]
+    {
+        options.as_object_mut().unwrap().entry(field).or_insert(value);
+    }
+    options
+}
+
+#[tokio::test]
+async fn only_a_grant_that_names_the_application_admits_anyone() {
+    let (world, alice, bob) = World::with_web_server().await;
+    world.publish_app("wiki", &[]).await;
+    assert!(!world.may_open(alice, "wiki"), "the default policy admits no one");
+    let everything = json!({"src": ["*"], "dst": ["*"], "ip": ["*"]});
+    world.set_policy(json!({"grants": [everything, {"src": ["alice@"], "dst": ["app:other"]}]})).await;
+    assert!(!world.may_open(alice, "wiki"));
+
+    let grant = json!({"src": ["group:staff", "group:eng@sso"], "dst": ["app:wiki"], "ip": ["tcp:443"]});
+    world.set_policy(json!({"groups": {"group:staff": ["alice@"]}, "grants": [grant]})).await;
+    assert_eq!([world.may_open(alice, "wiki"), world.may_open(bob, "wiki")], [true, false]);
+    for (groups, expected) in [(vec!["group:eng@sso".to_owned()], true), (Vec::new(), false)] {
+        let access = UserAccess { groups: groups.into_iter().collect(), ..UserAccess::default() };
+        world.cluster.write(Command::SetUserAccess { user: bob, access, token: None, used_token: None }).await.unwrap();
+        assert_eq!(world.may_open(bob, "wiki"), expected);
+    }
+    world.ok("POST", "/access", json!({"group": "group:staff", "users": ["bob"], "duration": "1h"})).await;
+    let users = world.ok("GET", "/apps/wiki/access", Value::Null).await;
+    assert_eq!((&users["users"][1]["name"], &users["users"][1]["via"]), (&json!("bob"), &json!(["group:staff"])));
+}
+
+#[tokio::test]
+async fn grant_refuses_what_a_visitor_cannot_have() {
+    let (world, ..) = World::with_web_server().await;
+    for (policy, expected) in [
+        (json!({"grants": [{"src": ["100.64.0.1"], "dst": ["app:wiki"]}]}), "visitors have no node"),
+        (json!({"grants": [{"src": ["*"], "dst": ["app:wiki"], "via": ["tag:a"]}]}), "\"via\" cannot apply"),
+        (json!({"grants": [{"src": ["*"], "dst": ["app:wiki"], "ip": ["80"]}]}), "on tcp:443"),
+        (json!({"grants": [{"src": ["*"], "dst": ["app:wiki", "*"], "ip": ["*"]}]}), "use a separate grant"),
+        (json!({"acls": [{"action": "accept", "src": ["*"], "dst": ["app:wiki:443"]}]}), "in grants and tests"),
+        (json!({"grants": [], "tests": [{"src": "alice@", "accept": ["app:wiki"]}]}), "expected ALLOWED"),
+        (
+            json!({"grants": [{"src": ["*"], "dst": ["app:wiki"]}], "tests": [{"src": "bob@", "deny": ["app:wiki:443"]}]}),
+            "expected DENIED",
+        ),
+    ] {
+        let (_, error) = world.error("PUT", "/policy", json!({"policy": policy.to_string()})).await;
+        assert!(error.contains(expected), "{policy}: {error}");
+    }
+}
+
+#[tokio::test]
+async fn preview_shows_the_change_and_keeps_the_network_open() {
+    let (world, _, bob) = World::with_web_server().await;
+    let preview = world.ok("POST", "/apps", app("wiki", json!({"allow": ["bob"], "dryRun": true}))).await;
+    assert_eq!(preview["gains"], json!(["bob"]));
+    assert_eq!(preview["grant"], r#"{"src": ["bob@"], "dst": ["app:wiki"]}"#);
+    assert!(!apps::exist(&world.cluster.view()) && world.cluster.view().policy().is_none());
+
+    world.set_policy(json!({"groups": {}})).await;
+    let outdated = app("wiki", json!({"allow": ["bob"], "policyVersion": preview["policyVersion"]}));
+    assert_eq!(world.error("POST", "/apps", outdated).await.0, 412);
+    world.publish_app("wiki", &["bob"]).await;
+    assert!(world.may_open(bob, "wiki"));
+    assert!(!world.options.policies.in_force(&world.cluster.view()).restricts_access());
+}
+
+#[tokio::test]
+async fn removing_a_source_keeps_other_applications_and_comments() {
+    let (world, alice, bob) = World::with_web_server().await;
+    let policy =
+        "{\n  // Shared\n  \"grants\": [{\"src\": [\"alice@\", \"bob@\"], \"dst\": [\"app:wiki\", \"app:git\"]}],\n}\n";
+    world.ok("PUT", "/policy", json!({ "policy": policy })).await;
+    for name in ["wiki", "git"] {
+        world.publish_app(name, &[]).await;
+    }
+    assert_eq!(world.ok("POST", "/apps/wiki", json!({"disallow": ["bob"]})).await["losses"], json!(["bob"]));
+    assert!(world.may_open(alice, "wiki") && !world.may_open(bob, "wiki") && world.may_open(bob, "git"));
+    assert!(world.policy_text().contains("// Shared"));
+    assert_eq!(world.error("POST", "/apps/wiki", json!({"disallow": ["bob"]})).await.0, 409);
+}
+
+#[tokio::test]
+async fn namesake_gets_nothing_of_a_deleted_application() {
+    let (world, alice, bob) = World::with_web_server().await;
+    world.publish_app("wiki", &["bob"]).await;
+    let first = world.policy_text();
+    world.ok("DELETE", "/apps/wiki", Value::Null).await;
+    world.publish_app("wiki", &["alice"]).await;
+    assert_eq!([world.may_open(alice, "wiki"), world.may_open(bob, "wiki")], [true, false]);
+
+    world.ok("PUT", "/policy", json!({ "policy": first })).await;
+    assert!(!world.may_open(bob, "wiki"), "an earlier version refers to the deleted application");
+    world.ok("POST", "/policy/rebind", json!({"name": "app:wiki"})).await;
+    assert!(world.may_open(bob, "wiki"));
+}
+
+#[tokio::test]
+async fn invalid_options_name_the_fix() {
+    let (world, ..) = World::with_web_server().await;
+    world.publish_app("wiki", &[]).await;
+    for (options, expected) in [
+        (json!({"name": "wiki"}), "already exists"),
+        (json!({"name": "443"}), "starting with a letter"),
+        (json!({"domain": "WIKI.example.org"}), "domain of the application wiki"),
+        (json!({"domain": "git.example.com"}), "the domain of a tailnet"),
+        (json!({"targets": []}), "needs a target"),
+        (json!({"targets": ["http://web"]}), "use NODE:PORT"),
+        (json!({"targets": ["nas:80"]}), "no node has this name"),
+        (json!({"targets": ["127.0.0.1:80"]}), "connects through the tailnet"),
+        (json!({"publicPaths": ["/"]}), "whole application"),
+        (json!({"publicPaths": ["/api/../admin"]}), "whole segments"),
+        (json!({"hostHeader": "a\r\nb: c"}), "use a host name"),
+        (json!({"allow": ["carol"]}), "no single user"),
+        (json!({"allow": ["group:none"]}), "group not found"),
+    ] {
+        let (status, error) = world.error("POST", "/apps", app("git", options)).await;
+        assert!(status == 409 && error.contains(expected), "{expected}: {status} {error}");
+    }
+    assert_eq!(apps::all(&world.cluster.view()).count(), 1);
+}
+
+#[tokio::test]
+async fn guest_cannot_add_nodes() {
+    let (world, alice, _) = World::with_web_server().await;
+    world.ok("POST", "/invites", json!({"name": "gail", "guest": true})).await;
+    let gail = world.cluster.view().user_by_name("gail").unwrap().id;
+    let (login, node) = (world.login("phone", &[]).await, world.cluster.view().node_by_name("web").unwrap().id);
+    for (path, body) in [
+        ("/preauthkey".to_owned(), json!({"user": gail.to_string()})),
+        ("/auth/register".to_owned(), json!({"user": "gail", "authId": login.as_str()})),
+        (format!("/node/{node}/user"), json!({"user": gail.to_string()})),
+    ] {
+        let (_, error) = world.error("POST", &path, body).await;
+        assert!(error.contains("gail is a guest"), "{path}: {error}");
+    }
+    let (_, error) = world.error("POST", &format!("/user/{alice}/guest"), json!({"guest": true})).await;
+    assert!(error.contains("has nodes"), "{error}");
+    world.ok("POST", &format!("/user/{gail}/guest"), json!({"guest": false})).await;
+    world.ok("POST", "/auth/register", json!({"user": "gail", "authId": login.as_str()})).await;
+}
+
+#[tokio::test]
+async fn members_see_only_their_own_applications_and_tokens() {
+    let (world, alice, bob) = World::with_web_server().await;
+    world.publish_app("wiki", &["alice", "bob"]).await;
+    world.publish_app("git", &["alice"]).await;
+    let (api, member) = (world.network(), world.session_of(bob).await.unwrap());
+    let own = member.ok(&api, "GET", "/account/apps", Value::Null).await;
+    assert_eq!(
+        own["apps"],
+        json!([{"name": "wiki", "title": "wiki", "url": "https://wiki.example.org/", "via": ["bob@"]}])
+    );
+    assert_eq!(member.call(&api, "POST", "/account/app-tokens", json!({"app": "git"})).await.status, 404);
+
+    let others = world.ok("POST", "/app-tokens", json!({"app": "wiki", "user": alice.to_string()})).await;
+    let created = member.ok(&api, "POST", "/account/app-tokens", json!({"app": "wiki"})).await;
+    let (secret, wrong) = (text(&created, "/secret"), text(&created, "/secret") + "0");
+    assert!(world.accepts_token(&secret, "wiki") && !world.accepts_token(&secret, "git"));
+    assert!(!world.accepts_token(&wrong, "wiki"));
+    assert_eq!(member.ok(&api, "GET", "/account/app-tokens", Value::Null).await["tokens"], json!([created["token"]]));
+    for (token, status) in [(&others, 404), (&created, 200)] {
+        let path = format!("/account/app-tokens/{}", text(token, "/token/id"));
+        assert_eq!(member.call(&api, "DELETE", &path, Value::Null).await.status, status);
+    }
+    assert!(!world.accepts_token(&secret, "wiki") && world.accepts_token(&text(&others, "/secret"), "wiki"));
+}
+
+#[tokio::test]
+async fn token_ends_when_the_admin_who_saw_it_is_demoted() {
+    let (world, alice, bob) = World::with_web_server().await;
+    world.publish_app("wiki", &["bob"]).await;
+    world.set_access(alice, quorumscale_state::Role::Admin, false).await;
+    let body = json!({"app": "wiki", "user": bob.to_string()});
+    let created = world.session_of(alice).await.unwrap().ok(&world.network(), "POST", "/app-tokens", body).await;
+    assert!(world.accepts_token(&text(&created, "/secret"), "wiki"));
+    world.set_access(alice, quorumscale_state::Role::Member, false).await;
+    assert_eq!(tokens::all(&world.cluster.view()).count(), 0);
+}
+
+#[tokio::test]
+async fn reports_agree_with_the_decision() {
+    let (world, ..) = World::with_web_server().await;
+    let policy = |member: &str| json!({"groups": {"group:staff": [member]}, "grants": [{"src": ["group:staff"], "dst": ["app:wiki"]}]});
+    world.set_policy(policy("bob@")).await;
+    world.publish_app("wiki", &[]).await;
+    for (source, verdict) in [("bob", "allowed"), ("alice@", "denied"), ("autogroup:member", "partly")] {
+        let query = json!({"source": source, "destination": "app:wiki"});
+        assert_eq!(world.ok("POST", "/policy/explain/access", query).await["access"]["verdict"], verdict);
+    }
+    let sources = world.ok("POST", "/policy/explain/sources", json!({"destination": "app:wiki"})).await;
+    assert_eq!((sources["sources"].as_array().unwrap().len(), &sources["sources"][0]["user"]), (1, &json!("bob")));
+
+    let compared = world.ok("POST", "/policy/compare", json!({"policy": policy("alice@").to_string()})).await;
+    let changes: Vec<_> = compared["changes"].as_array().unwrap().iter().map(|change| text(change, "/text")).collect();
+    assert_eq!(changes[..2], ["bob@ loses a grant for app:wiki", "alice@ gains a grant for app:wiki"]);
+
+    let diagnosis = world.ok("POST", "/diagnose", json!({"source": "alice", "destination": "app:wiki"})).await;
+    assert_eq!((&diagnosis["verdict"], &diagnosis["cause"]["code"]), (&json!("blocked"), &json!("policyDenied")));
+    let impact = world.ok("POST", "/impact", json!({"targets": ["node:1"]})).await.to_string();
+    assert!(impact.contains("These applications lose their last target: wiki."), "{impact}");
+}
+
+/// Plans a tailnet file and sends the plan's requests. Returns the plan.
+async fn apply(world: &World, document: &str) -> Value {
+    let plan = world.ok("POST", "/apply/plan", json!({ "document": document })).await;
+    assert_eq!(plan["problems"], json!([]));
+    for call in plan["steps"].as_array().unwrap().iter().flat_map(|step| step["requests"].as_array().unwrap()) {
+        let mut request = Request::builder().method(text(call, "/method").as_str()).uri(text(call, "/path"));
+        for (header, field) in [(quorumscale_api::ENTRY, "entry"), (quorumscale_api::IF_REVISION, "revision")] {
+            if let Some(value) = call[field].as_str() {
+                request = request.header(header, value);
+            }
+        }
+        let body = call["body"].as_str().unwrap_or_default().to_owned();
+        let response = send(&world.api, request.body(body.into()).unwrap()).await;
+        assert_eq!(response.status, 200, "{call}: {}", response.text);
+    }
+    plan
+}
+
+#[tokio::test]
+async fn apply_converges_and_never_undoes_a_deletion() {
+    let (world, ..) = World::with_web_server().await;
+    let file =
+        |more: &str| format!("apps: [{{name: wiki, domain: wiki.example.org, targets: ['100.64.0.1:80']{more}}}]");
+    let count = |plan: Value| plan["steps"].as_array().unwrap().len();
+    assert_eq!(count(apply(&world, &file(", public_paths: [/api/]")).await), 1);
+    assert_eq!(count(apply(&world, &file(", public_paths: [/api/]")).await), 0);
+    assert_eq!(apply(&world, &file("")).await["steps"][0]["details"], json!(["public_paths: /api -> (none)"]));
+    assert_eq!(count(apply(&world, "{}").await), 1);
+    assert!(!apps::exist(&world.cluster.view()));
+
+    apply(&world, &file("")).await;
+    world.ok("DELETE", "/apps/wiki", Value::Null).await;
+    assert_eq!(apply(&world, &file("")).await["skipped"].as_array().unwrap().len(), 1);
+    assert!(!apps::exist(&world.cluster.view()));
+}
