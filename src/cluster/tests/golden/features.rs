@@ -202,10 +202,23 @@ pub(super) fn proposals(state: &State) -> Vec<Proposal> {
                 .chain(super::people::identities(state, key))
                 .chain(tailnets(state, session.node))
                 .chain(commands)
-                .chain(rebinding()),
+                .chain(rebinding())
+                .chain([application()]),
         )
         .map(proposal)
         .collect()
+}
+
+fn application() -> Envelope {
+    use quorumscale_state::apps::{AppEdit, AppSpec, PutApp, Target, TargetHost, TargetTls};
+    let target = Target { host: TargetHost::Address([192, 168, 1, 5].into()), port: 8443 };
+    let spec = AppSpec {
+        tls: Some(TargetTls { server_name: Some("wiki.internal".into()), ..TargetTls::default() }),
+        public_paths: vec!["/api/hooks".into()],
+        ..AppSpec::new("wiki.apps.test".parse().unwrap(), vec![target])
+    };
+    let put = PutApp { name: "wiki".parse().unwrap(), spec, replaces: None, policy: None };
+    Command::App(AppEdit::Put(Box::new(put))).into()
 }
 
 /// Re-creates a service that the policy names, and gives it the rules of the first.

@@ -3,6 +3,7 @@
 mod absence;
 mod access;
 mod activity;
+mod apps;
 mod attributes;
 mod audit;
 mod backups;

@@ -3,6 +3,7 @@
 //! The model shares no code with `api::auth`. The test keeps using revoked credentials to check that they no longer
 //! work. It also checks that no sequence of allowed operations escalates privileges. Set `MODEL_SEED` to run one seed.
 
+mod apps;
 mod operations;
 
 use super::callers::{Secret, sign_in, text, token};

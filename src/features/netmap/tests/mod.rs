@@ -1,6 +1,7 @@
 //! Tests map streams from the client's side, against an in-memory cluster.
 
 mod access;
+mod apps;
 mod arrivals;
 mod c2n;
 mod funnel;
