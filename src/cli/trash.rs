@@ -23,7 +23,7 @@ pub(super) struct Group {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// List deleted nodes, users and services, newest first
+    /// List deleted nodes, users, services and applications, newest first
     #[command(visible_alias = "ls")]
     List,
     /// Restore a whole deletion, or single items

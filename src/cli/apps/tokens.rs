@@ -41,7 +41,7 @@ pub(super) enum Command {
     /// Revoke a token, and close its connections
     Revoke {
         #[arg(value_name = "ID")]
-        token: String,
+        prefix: String,
     },
 }
 
@@ -67,9 +67,9 @@ pub(super) async fn run(context: &mut Context<'_>, command: Command) -> Result<(
                 if tokens.is_empty() { "There are no tokens.".into() } else { table.render(context.terminal.style()) };
             context.show(text, &tokens)
         }
-        Command::Revoke { token } => {
+        Command::Revoke { prefix } => {
             // A whole token must not end up in a URL.
-            let id = shown_part(token.strip_prefix(TOKEN_START).unwrap_or(&token));
+            let id = shown_part(prefix.strip_prefix(TOKEN_START).unwrap_or(&prefix));
             let response: Value = client.call("revoking the token", V1::revokeAppToken.at([&id])).await?;
             context.show("Token revoked", &response)
         }

@@ -1,6 +1,7 @@
 //! Checks whether a node can reach a destination.
 
 use crate::Options;
+use crate::apps::status;
 use crate::rest::body::Body;
 use crate::rest::json::Json;
 use crate::rest::operation::Operation;
@@ -10,8 +11,10 @@ use axum::Extension;
 use axum::extract::State;
 use quorumscale_admin::LocalSettings;
 use quorumscale_admin::auth::{Permission, Principal};
-use quorumscale_admin::diagnose::{Diagnosis, DiagnosisRequest};
+use quorumscale_admin::diagnose::{Diagnosis, DiagnosisRequest, Reachability};
 use quorumscale_admin::error::OperationError;
+use quorumscale_apps::Proxy;
+use quorumscale_state::apps;
 use std::sync::Arc;
 
 pub(crate) fn operations() -> Vec<Operation> {
@@ -20,7 +23,8 @@ pub(crate) fn operations() -> Vec<Operation> {
             .changes_nothing()
             .description(
                 "Checks the name, access, online status, policy, route and client settings, and then asks the source \
-                 to ping. This changes nothing, and takes up to 15 seconds. Members can diagnose only their own nodes.",
+                 to ping. This changes nothing, and takes up to 15 seconds. Members can diagnose only their own nodes. \
+                 For the destination `app:NAME`, the source is a user.",
             )
             .errors(&[400, 404])
             .expensive()
@@ -33,7 +37,15 @@ async fn diagnose(
     principal: Principal,
     ReadState(view): ReadState,
     local: Option<Extension<LocalSettings>>,
+    proxy: Option<Extension<Proxy>>,
     Body(request): Body<DiagnosisRequest>,
 ) -> Result<Json<Diagnosis>, OperationError> {
-    quorumscale_admin::diagnose::run(&options, &principal, view, local.as_deref(), request).await.map(Json)
+    let app = request.app().filter(|_| principal.has(Permission::ReadApps));
+    let app = app.and_then(|name| apps::by_name(&view, name.as_str()).cloned());
+    let diagnosis =
+        quorumscale_admin::diagnose::run(&options, &principal, view.clone(), local.as_deref(), request).await?;
+    Ok(Json(match app.filter(|_| diagnosis.verdict != Reachability::Blocked) {
+        Some(app) => diagnosis.with_delivery(status::delivery(&options, proxy.as_deref(), &view, &app).await),
+        None => diagnosis,
+    }))
 }

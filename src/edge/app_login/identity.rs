@@ -78,7 +78,7 @@ impl Profile {
 
 /// Returns the user's groups. If they are too many, those in the application's grants are kept first.
 fn groups(state: &State, policy: &PolicyView, app: &App, user: UserId) -> Vec<String> {
-    let (mut groups, granted) = (policy.app_groups(state, user, app), policy.app_sources(state, app));
+    let (mut groups, granted) = (policy.app_groups(state, user), policy.app_sources(state, app));
     groups.sort_by_key(|group| !granted.contains(group.as_str()));
     let mut bytes = 0;
     groups.retain(|group| {

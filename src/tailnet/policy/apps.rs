@@ -63,8 +63,8 @@ impl PolicyView {
         self.app_sources(state, app).into_iter().filter(|text| text.starts_with("group:")).map(Into::into).collect()
     }
 
-    /// Returns the groups that an application is told about its visitor, sorted.
-    pub fn app_groups(&self, state: &State, user: UserId, _app: &App) -> Vec<String> {
+    /// Returns all of a visitor's groups, sorted.
+    pub fn app_groups(&self, state: &State, user: UserId) -> Vec<String> {
         let Some(user) = state.user(user) else { return Vec::new() };
         self.groups_of(user).cloned().collect::<BTreeSet<_>>().into_iter().collect()
     }

@@ -2,6 +2,7 @@
 
 use super::*;
 use quorumscale_state::absence::AbsenceEdit;
+use quorumscale_state::apps::{self, AppEdit, tokens::NewToken};
 use quorumscale_state::funnel_domains::SetFunnelDomain;
 use quorumscale_state::joining::JoiningEdit;
 use quorumscale_state::people::PeopleEdit;
@@ -16,8 +17,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 const BOOKKEEPING: &str =
     "absent_since offline_alerts clock incarnations requests former_names stale_maps webhook_events webhook_queues";
-const CREDENTIALS: &str = "accounts api_key_owners api_keys auth_key_creators auth_key_uses console_sessions \
-    issuances login_retry_deadlines pre_auth_keys received_shares shares ssh_approvals takeover_permits user_invites";
+const CREDENTIALS: &str = "accounts api_key_owners api_keys app_tokens auth_key_creators auth_key_uses \
+    console_sessions issuances login_retry_deadlines pre_auth_keys received_shares shares ssh_approvals \
+    takeover_permits user_invites";
 const REPORTED_BY_CLIENTS: &str = "acme_challenges advertisements client_updates duplicate_sessions former_url_nodes \
     former_urls forwarding_reports online_since primaries public_addresses service_routings sessions";
 
@@ -32,6 +34,7 @@ fn history() -> Vec<State> {
     let branches: Vec<_> = states.iter().step_by(4).flat_map(branches).collect();
     states.extend(branches);
     states.push(with_rare_rows(&state));
+    states.push(with_app_token(&state));
     states
 }
 
@@ -58,6 +61,18 @@ fn with_rare_rows(state: &State) -> State {
         ([vec![number], key].concat(), value.to_string().into_bytes())
     });
     State::load(state.rows().map(|row| (row.key, row.value.unwrap())).chain(rare).collect::<BTreeMap<_, _>>()).unwrap()
+}
+
+fn with_app_token(state: &State) -> State {
+    let token = NewToken {
+        id: "0123456789ab".into(),
+        hash: quorumscale_state::SecretHash::of("token"),
+        app: apps::all(state).next().unwrap().id,
+        user: state.users().find(|user| !user.is_disabled()).unwrap().id,
+        description: String::new(),
+        expires: quorumscale_state::Time(i64::MAX),
+    };
+    after(state, Command::App(AppEdit::CreateToken(token))).unwrap()
 }
 
 /// Returns the results of commands that fill the tables which the golden log leaves empty.

@@ -80,6 +80,7 @@ async fn try_put(
         requestable: access::rules(options).0,
         caller: principal.caller(),
         author: ctx.author(),
+        is_from_file: options.cluster.caller_noting(Default::default()).entry.is_some(),
     };
     let (put, preview) = WRITES.run(options, view, move |view, budget| planner.plan(view, put, budget)).await??;
     if request.dry_run {
@@ -106,11 +107,13 @@ struct Planner {
     requestable: Vec<String>,
     caller: Caller,
     author: String,
+    /// Whether `apply` sent the request. Its file has the policy, so only an explicit change may edit that.
+    is_from_file: bool,
 }
 
 impl Planner {
     fn plan(self, view: &View, mut put: PutApp, budget: &Budget) -> Result<(PutApp, AppResult), OperationError> {
-        let Self { mut change, editable, active, requestable, caller, author } = self;
+        let Self { mut change, editable, active, requestable, caller, author, is_from_file } = self;
         let name = put.name.clone();
         let rehearse = |put: &PutApp| -> Result<View, OperationError> {
             let mut state = view.clone();
@@ -119,7 +122,7 @@ impl Planner {
         };
         let mut state = rehearse(&put)?;
         let is_namesake = !policy_names::means_app(&state, find(&state, name.as_str())?);
-        change.clears = is_namesake && put.replaces.is_none() && editable.is_ok();
+        change.clears = is_namesake && put.replaces.is_none() && editable.is_ok() && !is_from_file;
         let (mut grant, mut warnings) = (String::new(), Vec::new());
         if !change.is_empty() {
             editable?;

@@ -126,7 +126,7 @@ pub(super) fn revoke_where(txn: &mut Transaction, matches: impl Fn(&State, &AppT
 pub(super) fn reconcile(txn: &mut Transaction) {
     let has_lost_rights = |id: &UserId| {
         let (before, after) = suspension::rights(txn, *id);
-        after < before || after.is_none()
+        after < before
     };
     if txn.touched().users.iter().any(has_lost_rights) {
         revoke_where(txn, has_ended);

@@ -11,6 +11,7 @@ use crate::types::Empty;
 use axum::Extension;
 use axum::extract::{Path, State};
 use quorumscale_admin::apps::{self, certificates};
+use quorumscale_admin::diagnose::FindingStatus;
 use quorumscale_admin::error::OperationError;
 use quorumscale_apps::{Proxy, TargetHealth};
 use quorumscale_cluster::WriteContext;
@@ -87,21 +88,41 @@ pub(crate) async fn show(
     ReadState(view): ReadState,
     Path(name): Path<String>,
 ) -> Result<Json<AppStatus>, OperationError> {
-    let (app, config) = (apps::find(&view, &name)?, options.settings.config(&view));
+    Ok(Json(check(&options, proxy.as_deref(), &view, apps::find(&view, &name)?).await))
+}
+
+/// Returns the steps between a visitor and the targets, as the findings of a diagnosis.
+pub(crate) async fn delivery(
+    options: &Options,
+    proxy: Option<&Proxy>,
+    view: &View,
+    app: &Arc<App>,
+) -> Vec<(FindingStatus, String)> {
+    let status = |state| match state {
+        AppStepState::Done => FindingStatus::Passed,
+        AppStepState::Warning => FindingStatus::Warning,
+        AppStepState::Waiting | AppStepState::Blocked => FindingStatus::Unknown,
+        AppStepState::Failed => FindingStatus::Failed,
+    };
+    let steps = check(options, proxy, view, app).await.steps.into_iter();
+    steps.filter(|step| step.kind != AppStepKind::Access).map(|step| (status(step.state), step.message)).collect()
+}
+
+async fn check(options: &Options, proxy: Option<&Proxy>, view: &View, app: &Arc<App>) -> AppStatus {
+    let config = options.settings.config(view);
     let id = certificates::id(&config, app);
     let has_certificate = view.issued_certificate(&id).is_some();
-    let (dns, targets) =
-        tokio::join!(dns(&config, &view, app, has_certificate), targets(&options, proxy.as_deref(), &view, app));
+    let (dns, targets) = tokio::join!(dns(&config, view, app, has_certificate), targets(options, proxy, view, app));
     let cluster = &options.cluster;
-    let ingress = steps::ingresses(&view, cluster.now() < app.created + STARTUP);
+    let ingress = steps::ingresses(view, cluster.now() < app.created + STARTUP);
     let is_reachable = ingress.0 != AppStepState::Failed && dns.0 != AppStepState::Failed;
-    let certificate = steps::certificate(&view, &id, is_reachable, cluster.is_production(), cluster.now());
+    let certificate = steps::certificate(view, &id, is_reachable, cluster.is_production(), cluster.now());
     let findings = [(AppStepKind::Ingress, ingress), (AppStepKind::Dns, dns), (AppStepKind::Certificate, certificate)]
         .into_iter()
         .chain(targets.into_iter().map(|finding| (AppStepKind::Target, finding)))
-        .chain([(AppStepKind::Access, access(&options, &view, app))]);
+        .chain([(AppStepKind::Access, access(options, view, app))]);
     let steps = Vec::from_iter(findings.map(|(kind, (state, message))| AppStep { kind, state, message }));
-    Ok(Json(AppStatus { state: overall(&steps), url: app.url(), steps }))
+    AppStatus { state: overall(&steps), url: app.url(), steps }
 }
 
 pub(crate) async fn retry(
