@@ -11,6 +11,7 @@ mod acme;
 mod addresses;
 mod api_v2_upgrade;
 mod app_connectors;
+mod app_proxy;
 mod apply;
 mod bad_input;
 mod certificates;

@@ -1,6 +1,6 @@
 //! A [`Lan`] for Funnel: three replicas that are the name servers of [`DOMAIN`], a CA, and a host outside the tailnet.
 
-mod ca;
+pub(super) mod ca;
 
 use super::lan::{Lan, TIMEOUT, address_of, host_of};
 use super::{Process, Tailscaled, eventually, program};
@@ -50,7 +50,7 @@ impl FunnelLan {
         let dir = tempfile::Builder::new().prefix("quorumscale-funnel-").tempdir().expect("a directory");
         let name_servers = [1, 2, 3].map(|id| format!("nameserver {}\n", address_of(host_of(id)))).concat();
         std::fs::write(dir.path().join("resolv.conf"), name_servers + "options timeout:1\n").expect("a file");
-        FunnelLan { ca: Ca::start(&lan, dir.path()).await, lan, services: Vec::new(), dir }
+        FunnelLan { ca: Ca::start(&lan, dir.path(), address_of(host_of(1))).await, lan, services: Vec::new(), dir }
     }
 
     /// Starts the replicas with [`POLICY`], and enables Funnel.
@@ -94,7 +94,7 @@ impl FunnelLan {
     /// Returns a command that runs a Tailscale program on a host, with the test's CA.
     pub fn with_ca(&self, host: u64) -> Command {
         let mut runner = self.lan.command(host);
-        runner.env("TS_DEBUG_ACME_DIRECTORY_URL", self.ca.directory()).env("SSL_CERT_FILE", self.ca.trusted());
+        runner.env("TS_DEBUG_ACME_DIRECTORY_URL", Ca::directory_url()).env("SSL_CERT_FILE", self.ca.trusted());
         runner
     }
 

@@ -11,6 +11,7 @@
 //!
 //! Each replica is a separate process that runs the server binary, with its own loopback address and directory.
 
+pub mod apps;
 mod browser;
 mod chromium;
 mod cluster;

@@ -1,8 +1,9 @@
-//! Pebble on the host outside the tailnet. It looks names up on replica 1.
+//! Pebble on the host outside the tailnet. Funnel and applications share it.
 
-use super::super::lan::{Lan, TIMEOUT, address_of, host_of};
+use super::super::lan::{Lan, TIMEOUT, address_of};
 use super::super::{Process, eventually};
 use super::{OUTSIDE, output_of};
+use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
 
 pub struct Ca {
@@ -11,7 +12,7 @@ pub struct Ca {
 }
 
 impl Ca {
-    pub async fn start(lan: &Lan, dir: &Path) -> Ca {
+    pub async fn start(lan: &Lan, dir: &Path, name_server: Ipv4Addr) -> Ca {
         let address = address_of(OUTSIDE);
         let certified = rcgen::generate_simple_self_signed([address.to_string()]).expect("a certificate");
         let config = serde_json::json!({"pebble": {
@@ -28,7 +29,7 @@ impl Ca {
         write("pebble.json", config.to_string());
 
         let mut pebble = lan.command(OUTSIDE);
-        pebble.args(["pebble", "-config", "pebble.json", "-dnsserver", &format!("{}:53", address_of(host_of(1)))]);
+        pebble.args(["pebble", "-config", "pebble.json", "-dnsserver", &format!("{name_server}:53")]);
         pebble.env("PEBBLE_VA_NOSLEEP", "1").env("PEBBLE_AUTHZREUSE", "0").env("PEBBLE_WFE_NONCEREJECT", "0");
         let ca = Ca { process: Process::start(pebble.current_dir(dir), &dir.join("pebble.log")), dir: dir.into() };
 
@@ -41,7 +42,7 @@ impl Ca {
         ca
     }
 
-    pub fn directory(&self) -> String {
+    pub fn directory_url() -> String {
         format!("https://{}:14000/dir", address_of(OUTSIDE))
     }
 

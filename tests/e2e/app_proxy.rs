@@ -1,0 +1,122 @@
+//! The data path of applications: `curl` outside the tailnet reaches targets behind stock clients.
+
+use crate::support::apps::{AppsLan, PORT};
+use crate::support::funnel::output_of;
+use crate::support::lan::{TIMEOUT, address_of, host_of};
+use crate::support::{Process, eventually};
+use std::time::Duration;
+
+const LARGE_MIB: u64 = 256;
+
+/// Returns the memory of a process in MiB, from a field of its status such as `VmRSS`.
+fn memory(process: u32, field: &str) -> u64 {
+    let status = std::fs::read_to_string(format!("/proc/{process}/status")).unwrap();
+    let line = status.lines().find(|line| line.starts_with(field)).unwrap();
+    line.split_whitespace().nth(1).unwrap().parse::<u64>().unwrap() / 1024
+}
+
+async fn keeps_flowing(stream: &Process) {
+    let before = stream.output().len();
+    eventually("the stream continues", TIMEOUT, || stream.output()[before..].matches("tick").count() > 3).await;
+}
+
+#[tokio::test]
+#[ignore = "needs root for network namespaces"]
+async fn application_survives_a_killed_target_and_replica() {
+    let mut net = AppsLan::start().await;
+    let _nodes = [net.add_node(20, "primary", &[]).await, net.add_node(21, "standby", &[]).await];
+    let (mut primary, _standby) = (net.start_target(20, "primary").await, net.start_target(21, "standby").await);
+    let token = net.publish("wiki", &format!("primary:{PORT},standby:{PORT}")).await;
+    assert_eq!(net.lan.shell(host_of(1), "ss -Hltn 'sport = 10000'"), "", "only Funnel needs this port");
+    for replica in 1..=3 {
+        let uses_primary = || net.page(replica, "wiki", &token, &[])["name"] == "primary";
+        eventually("the first target is preferred", TIMEOUT, uses_primary).await;
+    }
+    let headers = &net.page(2, "wiki", &token, &[])["headers"];
+    assert_eq!(headers["remote-user"], "ann");
+    assert_eq!(headers["x-forwarded-for"], "192.168.1.100");
+    let version = output_of(net.curl(2, "wiki", &token, "/").args(["-o", "/dev/null", "-w", "%{http_version}"]));
+    assert_eq!(version.as_deref(), Ok("2"));
+
+    primary.kill();
+    assert_eq!(net.page(1, "wiki", &token, &[])["name"], "standby");
+    assert_eq!(net.page(2, "wiki", &token, &["--data", "form"])["received"], 4);
+
+    let leader = net.lan.status(1)["leader"].as_u64().expect("a leader");
+    let survivors: Vec<u64> = (1..=3).filter(|id| *id != leader).collect();
+    let mut streams = [net.events(survivors[0], "wiki", &token).await, net.events(survivors[1], "wiki", &token).await];
+    net.lan.replica(leader).kill();
+    assert_eq!(net.page(survivors[0], "wiki", &token, &[])["name"], "standby");
+    keeps_flowing(&streams[0]).await;
+
+    net.lan.cli(survivors[0], "apps update wiki --disallow ann@ --wait 0");
+    let are_closed = || streams.iter_mut().all(|stream| stream.exit_status().is_some());
+    eventually("the streams close on every replica", Duration::from_secs(1), are_closed).await;
+    let refusal = output_of(&mut net.curl(survivors[1], "wiki", &token, "/")).unwrap_err();
+    assert!(refusal.contains("403"), "{refusal}");
+}
+
+#[tokio::test]
+#[ignore = "slow, and needs root"]
+async fn application_survives_a_host_without_power() {
+    let mut net = AppsLan::start().await;
+    let _nodes = [net.add_node(20, "primary", &[]).await, net.add_node(21, "standby", &[]).await];
+    let _targets = [net.start_target(20, "primary").await, net.start_target(21, "standby").await];
+    let token = net.publish("wiki", &format!("primary:{PORT},standby:{PORT}")).await;
+    for replica in [1, 2] {
+        let uses_primary = || net.page(replica, "wiki", &token, &[])["name"] == "primary";
+        eventually("the first target is preferred", TIMEOUT, uses_primary).await;
+    }
+    net.lan.shell(0, "ip link set port20 nomaster");
+    assert_eq!(net.page(1, "wiki", &token, &["--data", "form"])["name"], "standby");
+    assert_eq!(net.page(2, "wiki", &token, &[])["name"], "standby");
+}
+
+#[tokio::test]
+#[ignore = "slow, and needs root"]
+async fn application_reaches_a_service_and_a_subnet_and_no_other_port() {
+    let mut net = AppsLan::start().await;
+    let behind_router = address_of(22);
+    let router = net.add_node(20, "router", &[&format!("--advertise-routes={behind_router}/32")]).await;
+    net.lan.add_host(22);
+    let _targets = [net.start_target(20, "service").await, net.start_target(22, "subnet").await];
+    net.lan.cli(1, &format!("nodes approve-routes -i router -r {behind_router}/32"));
+    net.lan.cli(1, "services create wiki --ports 80");
+    net.lan.cli(1, "services approve wiki -i router");
+    let served = router.tailscale(&["serve", "--service=svc:wiki", "--tcp=80", &format!("tcp://localhost:{PORT}")]);
+    assert!(served.status.success(), "{served:?}");
+
+    for (name, target) in [("service", "svc:wiki:80".to_owned()), ("subnet", format!("{behind_router}:{PORT}"))] {
+        let token = net.publish(name, &target).await;
+        assert_eq!(net.page(3, name, &token, &[])["name"], name);
+    }
+    // The router's own address has the same application, but is not a target.
+    let address = String::from_utf8(router.tailscale(&["ip", "-4"]).stdout).unwrap();
+    let mut connect = std::process::Command::new("timeout");
+    connect.arg("3").arg(crate::support::program("tailscale"));
+    connect.arg("--socket").arg(net.lan.socket(1).with_file_name("data/funnel/sock"));
+    let output = connect.args(["nc", address.trim(), &PORT.to_string()]).output().unwrap();
+    assert_eq!(output.status.code(), Some(124), "the packet filter should drop the connection: {output:?}");
+}
+
+#[tokio::test]
+#[ignore = "slow, and needs root"]
+async fn application_transfers_large_bodies_in_constant_memory() {
+    let mut net = AppsLan::start().await;
+    let _node = net.add_node(20, "web", &[]).await;
+    let _target = net.start_target(20, "web").await;
+    let token = net.publish("wiki", &format!("web:{PORT}")).await;
+    let (replica, upload) = (net.lan.replica(1).process_id(), net.dir().join("upload"));
+    std::fs::File::create(&upload).unwrap().set_len(LARGE_MIB << 20).unwrap();
+    let before = memory(replica, "VmHWM");
+    for protocol in ["--http1.1", "--http2"] {
+        let page = net.page(1, "wiki", &token, &[protocol, "--upload-file", upload.to_str().unwrap()]);
+        assert_eq!(page["received"], LARGE_MIB << 20);
+        // A slow reader would fill any buffer that has no limit.
+        let mut download = net.curl(1, "wiki", &token, &format!("/mebibytes/{LARGE_MIB}"));
+        download.args([protocol, "--limit-rate", "20M", "-o", "/dev/null", "-w", "%{size_download}"]);
+        assert_eq!(output_of(&mut download), Ok((LARGE_MIB << 20).to_string()));
+    }
+    let growth = memory(replica, "VmHWM").saturating_sub(before);
+    assert!(growth < LARGE_MIB / 8, "the replica grew by {growth} MiB");
+}
