@@ -68,7 +68,7 @@ impl Login {
         }
     }
 
-    /// Ends the session behind the cookie. Deleting only the cookie would sign the user in again at once.
+    /// Ends the user's sessions. Deleting only the cookie would sign the user in again at once.
     fn sign_out(&self, visit: &Visit<'_>, credentials: &Credentials) -> Verdict {
         if let Some(response) = self.over_limit(visit) {
             return Verdict::Respond(response);
@@ -80,7 +80,7 @@ impl Login {
                 let text = format!("This browser is not signed in to {}.", app.title());
                 return page(Page::new("Sign out", "Not signed in").text(&text).action("/", "Sign in"));
             };
-            if session::sign_out(&cluster, &id, client).await.is_err() {
+            if session::sign_out_everywhere(&cluster, &id, client).await.is_err() {
                 return responses::no_quorum();
             }
             let mut response = page(Page::new("Sign out", "You are signed out").action("/", "Sign in again"));
@@ -92,7 +92,10 @@ impl Login {
 
 fn confirm_sign_out(app: &App) -> Page {
     Page::new("Sign out", "Sign out?")
-        .text(&format!("This signs you out of {}, your other applications and the console.", app.title()))
+        .text(&format!(
+            "This signs you out of {}, your other applications and the console, in every browser.",
+            app.title()
+        ))
         .form(SIGN_OUT, ("confirm", "yes"), "Sign out")
         .link("/", "Go back")
 }

@@ -77,17 +77,25 @@ pub fn user(view: &State, id: &str, now: Time) -> Option<UserId> {
     view.session_authority(session, now).map(|_| user)
 }
 
-/// Ends a user's session at their own request. It is not an error if the session has already ended.
-pub async fn sign_out(cluster: &Cluster, id: &str, ip: IpAddr) -> Result<(), WriteError> {
-    let view = cluster.view_for_write(|view| view.console_session(id).is_some()).await?;
-    let Some(session) = view.console_session(id) else { return Ok(()) };
-    let actor = if let ConsoleSessionKind::Member(user) = session.kind { Some(Actor::Member(user)) } else { None };
-    let origin = Origin { actor, ..Origin::new(format!("{} (console session {id})", session.owner), ip.to_string()) };
+/// Ends all sessions of the user who has the session `id`, unless that one has already ended.
+///
+/// A browser can have several, because each tab that is sent to the identity provider starts one.
+pub async fn sign_out_everywhere(cluster: &Cluster, id: &str, ip: IpAddr) -> Result<(), WriteError> {
+    let view = cluster.linearizable().await?;
+    let (Some(own), Some(user)) = (view.console_session(id), user(&view, id, cluster.now())) else { return Ok(()) };
+    let by = format!("{} (console session {id})", own.owner);
+    let origin = Origin { actor: Some(Actor::Member(user)), ..Origin::new(by, ip.to_string()) };
+    // This session goes last, so that the user can try again after a failure.
+    let others = view.console_sessions().filter(|other| other.kind == own.kind && other.id != own.id);
+    let ids: Vec<String> = others.chain([own]).map(|session| session.id.clone()).collect();
     let cluster = cluster.acting_as(AuditAuthor::Session);
-    match cluster.submit(origin.into(), Command::EndConsoleSession { id: id.into() }).await {
-        Ok(_) | Err(WriteError::Refused(Refused::ConsoleSessionNotFound)) => Ok(()),
-        Err(error) => Err(error),
+    for id in ids {
+        match cluster.submit(origin.clone().into(), Command::EndConsoleSession { id }).await {
+            Ok(_) | Err(WriteError::Refused(Refused::ConsoleSessionNotFound)) => {}
+            Err(error) => return Err(error),
+        }
     }
+    Ok(())
 }
 
 /// Starts a session for a user who logged in through the identity provider, and returns the value for [`COOKIE`].

@@ -33,7 +33,7 @@ use quorumscale_admin::formats;
 use quorumscale_admin::sessions::{self, Link, SignedIn, no_session};
 use quorumscale_cluster::WriteContext;
 pub use quorumscale_operations::session::{COOKIE, SESSION_LIFETIME, SESSION_PREFIX};
-use quorumscale_state::{ConsoleSession, State as View, Time, key_parts};
+use quorumscale_state::{ConsoleSession, ConsoleSessionKind, State as View, Time, key_parts, people};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -100,6 +100,9 @@ struct OwnSession {
     /// The session's tailnet, unless it is the default.
     #[serde(skip_serializing_if = "Option::is_none")]
     tailnet_id: Option<String>,
+    /// Whether the user is limited to applications. Absent if false.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    is_guest: bool,
 }
 
 async fn current(
@@ -107,8 +110,10 @@ async fn current(
     session: Option<Extension<CurrentSession>>,
 ) -> Result<Json<OwnSession>, OperationError> {
     let Some(Extension(CurrentSession(session))) = session else { return Err(no_session()) };
-    let tailnet_id = options.cluster.view().tailnet().map(|tailnet| tailnet.id.to_string());
-    Ok(Json(OwnSession { session: render_session(&options, &session), tailnet_id }))
+    let view = options.cluster.view();
+    let tailnet_id = view.tailnet().map(|tailnet| tailnet.id.to_string());
+    let is_guest = matches!(session.kind, ConsoleSessionKind::Member(user) if people::is_guest(&view, user));
+    Ok(Json(OwnSession { session: render_session(&options, &session), tailnet_id, is_guest }))
 }
 
 impl Describe for HeaderMap {

@@ -180,15 +180,16 @@ async fn other_origins_cannot_write_with_the_cookie() {
 }
 
 #[tokio::test]
-async fn signing_out_ends_the_session_for_every_application() {
+async fn signing_out_ends_every_session_of_the_user() {
     let mut world = World::new();
-    let session = world.start_session(world.ann).await;
-    let (wiki, photos) = (world.cookie_for("wiki", &session).await, world.cookie_for("photos", &session).await);
+    let (wiki, photos) = (world.sign_in("wiki", world.ann).await, world.sign_in("photos", world.ann).await);
+    let bob = world.start_session(world.bob).await;
     let headers = [("cookie", wiki.as_str())];
     assert!(world.send("wiki", "GET /.quorumscale/signout", &headers).await.text().contains("<form"));
     assert_eq!(world.get("photos", &photos).await.status(), 200);
     assert!(world.send("wiki", "POST /.quorumscale/signout", &headers).await.text().contains("You are signed out"));
     assert_eq!(world.get("photos", &photos).await.status(), 401);
+    assert!(world.cluster.view().console_sessions().map(|session| &session.id).eq([&bob]));
     assert!(world.cluster.view().audit().any(|entry| &*entry.action == "console.signout"));
 }
 

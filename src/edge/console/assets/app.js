@@ -47,6 +47,7 @@ let shown = { path: "", tailnet: "" };
 
 async function start() {
   if (location.hash.startsWith("#invite=")) return acceptInvitation();
+  if (location.hash.startsWith("#/open?")) return signInToApplication();
   const link = /^#signin=(.+)$/.exec(location.hash);
   forgetTailnet();
   if (link) {
@@ -92,6 +93,12 @@ async function acceptInvitation() {
     forgetKey();
     await signedOut(error.message);
   }
+}
+
+/** @returns {Promise<void>} */
+async function signInToApplication() {
+  const { applicationPage } = await import("./pages/account/signin.js");
+  await applicationPage().catch((error) => fail(error, start));
 }
 
 onCheck((now, before) => {

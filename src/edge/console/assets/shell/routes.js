@@ -224,13 +224,27 @@ const MEMBER_ROUTES = ["machines", "approve", "add", "diagnose", "keys", "accoun
   .flatMap((path) => ROUTES.filter((route) => route.path === path))
   .map((route) => ({ ...route, parent: undefined, title: route.path === "machines" ? "My machines" : route.title }));
 
+/** @type {Route[]} */
+const GUEST_ROUTES = [
+  {
+    path: "my-apps",
+    title: "My applications",
+    icon: "globe",
+    keywords: "open tokens",
+    load: () => import("../pages/account/apps.js"),
+  },
+  ...MEMBER_ROUTES.filter(({ path }) => path === "account"),
+];
+
 /**
  * Returns the pages that a session can open, starting with its home page.
  * @param {import("../types").Session} session
  * @returns {Route[]}
  */
-export const routesFor = (session) =>
-  session.role === "member" ? MEMBER_ROUTES : ROUTES.filter((route) => route.when?.(session) ?? true);
+export function routesFor(session) {
+  if (session.role !== "member") return ROUTES.filter((route) => route.when?.(session) ?? true);
+  return session.isGuest ? GUEST_ROUTES : MEMBER_ROUTES;
+}
 
 /**
  * Returns the page that the URL names, or the session's home page. Anyone can receive a link to a shared machine.

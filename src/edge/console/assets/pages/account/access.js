@@ -2,6 +2,7 @@
 
 import { get, request, resync } from "../../core/api.js";
 import { follow } from "../../core/follow.js";
+import { query, setQuery } from "../../core/url.js";
 import { statusDot } from "../../ui/badges.js";
 import { writeButton } from "../../ui/buttons.js";
 import { copyValue } from "../../ui/copy.js";
@@ -37,7 +38,7 @@ const action = (label, send) => writeButton(label, () => send().then(resync), { 
  * @param {() => Promise<T | null>} load
  * @param {(data: T) => import("../../types").Children} render
  */
-async function live(app, load, render) {
+export async function live(app, load, render) {
   const element = h("div");
   await follow(app, load, (data) => show(element, data && render(data)), RELOAD_INTERVAL)();
   return element;
@@ -50,8 +51,11 @@ function state({ status, endsAt, duration }) {
   return statusDot("", status === "ended" ? "Ended" : "Rejected");
 }
 
-/** @param {AccessRequests} rules */
-function ask({ requestableGroups, maxSeconds }) {
+/**
+ * @param {AccessRequests} rules
+ * @param {string} [group] The group to preselect.
+ */
+function ask({ requestableGroups, maxSeconds }, group) {
   const options = DURATIONS.filter(([, seconds]) => seconds <= maxSeconds).map(([label, seconds]) => ({
     label,
     value: `${seconds}s`,
@@ -59,7 +63,7 @@ function ask({ requestableGroups, maxSeconds }) {
   if (options.at(-1)?.value !== `${maxSeconds}s`)
     options.push({ label: "As long as allowed", value: `${maxSeconds}s` });
   const fields = [
-    { name: "group", label: "Group", options: requestableGroups },
+    { name: "group", label: "Group", options: requestableGroups, value: group },
     { name: "duration", label: "Duration", options, value: "3600s" },
     { name: "reason", label: "Reason", required: true, maxlength: 200 },
   ];
@@ -74,6 +78,11 @@ export function ownRequests(app) {
     app,
     () => getOptional("/account/access"),
     (/** @type {AccessRequests} */ all) => {
+      // An application's refusal links here with the group that would give access.
+      const wanted = query().get("request");
+      if (wanted) setQuery({ request: "" });
+      const isPending = all.requests.some(({ group, status }) => group === wanted && status === "pending");
+      if (wanted && all.requestableGroups.includes(wanted) && !isPending) void ask(all, wanted);
       const rows = all.requests.map((item) => [
         cell(item.group, item.reason),
         state(item),

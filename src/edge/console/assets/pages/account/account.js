@@ -12,6 +12,7 @@ import { callout, help, pageHeader, section } from "../../ui/layout.js";
 import { cell, table } from "../../ui/table.js";
 import { accountOffer } from "../users/invites.js";
 import { ownRequests } from "./access.js";
+import { ownApps } from "./apps.js";
 import { CODE, PASSWORD, enroll } from "./enroll.js";
 import { getOptional } from "./optional.js";
 import { createPasskey, hasPasskeys, usePasskey } from "./passkeys.js";
@@ -64,7 +65,7 @@ export default async function accountPage(app) {
     description: "Your sign-in methods, sessions and temporary access.",
     manual: "guides/accounts#sign-in-methods",
   });
-  return h("div", {}, header, container, await ownRequests(app));
+  return h("div", {}, header, !app.isMember && (await ownApps(app)), container, await ownRequests(app));
 }
 
 /**

@@ -2,6 +2,7 @@
 
 import { get, request } from "../../core/api.js";
 import { storageKey } from "../../core/tailnet.js";
+import { query } from "../../core/url.js";
 import { button, whileBusy } from "../../ui/buttons.js";
 import { h, show } from "../../ui/dom.js";
 import { fieldGroup, form } from "../../ui/form.js";
@@ -95,6 +96,19 @@ export async function invitationPage(key, done) {
     ),
   );
   show(document.body, h("main", { class: "alone" }, h("div", { class: "brand" }, "Quorumscale"), panel));
+}
+
+/** Signs in, and returns to the server's page that sent the visitor of an application here. */
+export async function applicationPage() {
+  const next = `/apps/signin?${query().toString()}&continued`;
+  const panel = card(
+    { class: "sign-in" },
+    h("h1", {}, "Sign in"),
+    help(`Use your account at ${location.host} to open the application.`),
+    accountForm(await get("/console/signin"), "", () => location.replace(next)),
+  );
+  show(document.body, h("main", { class: "alone" }, h("div", { class: "brand" }, "Quorumscale"), panel));
+  panel.querySelector("input")?.focus();
 }
 
 /** Signs out, and returns to the current page after the next sign-in. */

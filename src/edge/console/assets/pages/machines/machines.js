@@ -60,5 +60,6 @@ export default async function machines(app) {
 /** @param {import("../../types").App} app */
 async function memberSections(app) {
   const { reachable, ownRequests } = await import("../account/access.js");
-  return Promise.all([reachable(app), ownRequests(app)]);
+  const { ownApps } = await import("../account/apps.js");
+  return Promise.all([ownApps(app), reachable(app), ownRequests(app)]);
 }
