@@ -4,6 +4,7 @@
 //! Each page has a test here that plays the reader. Commands are taken from the page itself. The test only performs the
 //! steps that the page describes in prose, such as stopping a server, copying a file or supplying an address.
 
+mod applications;
 mod client_access;
 mod funnel;
 mod identity;
@@ -641,6 +642,7 @@ fn example_policies_are_valid() {
 fn every_page_with_commands_has_a_reader() {
     let tests = concat!(
         include_str!("documented.rs"),
+        include_str!("documented/applications.rs"),
         include_str!("documented/client_access.rs"),
         include_str!("documented/log_streaming.rs"),
         include_str!("documented/identity.rs"),

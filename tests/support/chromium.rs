@@ -2,6 +2,7 @@
 
 use super::http::{request, request_within};
 use super::process::Process;
+use super::tunnel::Tunnel;
 use super::wait::{Polling, eventually_some};
 use serde_json::{Value, json};
 use std::io::{Read, Write};
@@ -27,18 +28,33 @@ const TRACK_HASH_CHANGES: &str = "navigation.addEventListener('navigate', ({hash
 pub struct Chromium {
     session: String,
     process: Process,
+    _tunnel: Option<Tunnel>,
     dir: TempDir,
 }
 
 impl Chromium {
     pub async fn start() -> Chromium {
+        Self::spawn(Command::new("chromedriver"), None).await
+    }
+
+    /// Starts the browser on another host. `runner` returns a command that runs its arguments there.
+    pub async fn start_through(runner: impl Fn() -> Command) -> Chromium {
+        let mut command = runner();
+        command.arg("chromedriver");
+        Self::spawn(command, Some(runner())).await
+    }
+
+    async fn spawn(mut command: Command, remote: Option<Command>) -> Chromium {
         let dir = tempfile::Builder::new().prefix("quorumscale-chromium-").tempdir().expect("a directory");
         let port = std::net::TcpListener::bind("127.0.0.1:0").and_then(|l| l.local_addr()).expect("a port").port();
-        let mut command = Command::new("chromedriver");
         command.arg(format!("--port={port}"));
         command.env("LD_PRELOAD", super::preload::compile("stable_network"));
         let process = Process::start(&mut command, &dir.path().join("log"));
-        let driver = format!("http://127.0.0.1:{port}");
+        let tunnel = match remote {
+            Some(runner) => Some(Tunnel::open(runner, ([127, 0, 0, 1], port).into()).await),
+            None => None,
+        };
+        let driver = tunnel.as_ref().map_or(format!("http://127.0.0.1:{port}"), |tunnel| tunnel.url.clone());
         let polling = Polling::within(START_TIMEOUT);
         while !request("GET", &format!("{driver}/status"), &[], b"").await.is_ok_and(|reply| reply.status == 200) {
             assert!(polling.pause().await, "chromedriver did not start: {}", process.output());
@@ -69,7 +85,7 @@ impl Chromium {
         // Away from loopback, the console redirects to HTTPS with the cluster's own certificate, which an admin accepts.
         wanted["acceptInsecureCerts"] = true.into();
         let capabilities = json!({ "capabilities": { "alwaysMatch": wanted } });
-        let mut browser = Chromium { session: format!("{driver}/session"), process, dir };
+        let mut browser = Chromium { session: format!("{driver}/session"), process, _tunnel: tunnel, dir };
         let created = browser.command("POST", "", capabilities).await;
         let id =
             created["sessionId"].as_str().unwrap_or_else(|| panic!("failed to create a WebDriver session: {created}"));

@@ -24,6 +24,7 @@ mod fleet;
 pub mod funnel;
 mod gated_proxy;
 mod http;
+pub mod internet;
 mod knot;
 pub mod lan;
 mod lock;
@@ -42,6 +43,7 @@ mod stock;
 mod stream;
 mod tls;
 mod ts2021;
+pub mod tunnel;
 mod wait;
 mod watchers;
 

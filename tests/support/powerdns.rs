@@ -22,6 +22,11 @@ impl PowerDns {
 
     /// Serves DNS at this address, and the API on port 8081 of the same host.
     pub async fn start_at(address: SocketAddr) -> Self {
+        Self::start_through(Command::new("env"), address).await
+    }
+
+    /// Like [`Self::start_at`], through a command that runs its arguments, such as `nsenter`.
+    pub async fn start_through(mut runner: Command, address: SocketAddr) -> Self {
         let dir = tempfile::tempdir().expect("a directory");
         let (path, ip) = (dir.path().display(), address.ip());
         let zone = "INSERT INTO domains(id, name, type) VALUES (1, 'example.com', 'NATIVE');
@@ -31,11 +36,11 @@ impl PowerDns {
         rusqlite::Connection::open(dir.path().join("db")).and_then(|db| db.execute_batch(&(schema + zone))).unwrap();
         let flags = format!(
             "--no-config --socket-dir={path} --launch=gsqlite3 --gsqlite3-database={path}/db --local-address={address} \
-             --api --api-key={TOKEN} --webserver-address={ip} --webserver-allow-from=127.0.0.0/8,10.0.0.0/8 \
+             --api --api-key={TOKEN} --webserver-address={ip} --webserver-allow-from=127.0.0.0/8,10.0.0.0/8,192.168.1.0/24 \
              --security-poll-suffix="
         );
         let process =
-            Process::start(Command::new("/usr/sbin/pdns_server").args(flags.split(' ')), &dir.path().join("log"));
+            Process::start(runner.arg("/usr/sbin/pdns_server").args(flags.split(' ')), &dir.path().join("log"));
         eventually("PowerDNS starts", Duration::from_secs(30), || process.output().contains("ready to distribute"))
             .await;
         Self { address, process, _dir: dir }

@@ -3,47 +3,23 @@
 use super::{PAGE_TIMEOUT, RECORD_ERRORS, capture, inspect_all_viewports, open_page, wait_until_loaded};
 use crate::support::funnel::{FunnelLan, OUTSIDE, POLICY};
 use crate::support::lan::{Lan, TIMEOUT, address_of, host_of};
-use crate::support::{Chromium, Process, eventually, program};
-use tokio_util::task::AbortOnDropHandle;
+use crate::support::tunnel::Tunnel;
+use crate::support::{Chromium, program};
 
 /// Forwards a loopback port to replica 1, because the browser runs outside the LAN's namespaces.
-struct Tunnel {
-    url: String,
-    _task: AbortOnDropHandle<()>,
-    _relay: Process,
+async fn open_tunnel(net: &FunnelLan) -> Tunnel {
+    Tunnel::open(net.lan.command(OUTSIDE), (address_of(host_of(1)), 8080).into()).await
 }
 
-impl Tunnel {
-    async fn open(net: &FunnelLan) -> Tunnel {
-        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a port");
-        let url = format!("http://{}", listener.local_addr().expect("an address"));
-        let script = "net.createServer((client) => {
-            stream.pipeline(client, net.connect(8080, process.argv[1]), client, () => {});
-        }).listen(process.argv[2])";
-        let socket = net.dir().join("tunnel.sock");
-        let mut relay = net.lan.command(OUTSIDE);
-        relay.args(["node", "-e", script, &address_of(host_of(1)).to_string()]).arg(&socket);
-        let relay = Process::start(&mut relay, &net.dir().join("tunnel.log"));
-        eventually("the tunnel listens", TIMEOUT, || socket.exists()).await;
-        let task = tokio::spawn(async move {
-            while let Ok((mut browser, _)) = listener.accept().await {
-                let mut server = tokio::net::UnixStream::connect(&socket).await.expect("the relay is running");
-                tokio::spawn(async move { tokio::io::copy_bidirectional(&mut browser, &mut server).await });
-            }
-        });
-        Tunnel { url, _task: AbortOnDropHandle::new(task), _relay: relay }
-    }
-
-    async fn sign_in(&self, lan: &Lan, role: &str) -> Chromium {
-        let printed = lan.cli(1, &format!("console --role {role} --owner alice"));
-        let (_, link) = printed.lines().next().and_then(|line| line.split_once("/console")).expect("a link");
-        let browser = Chromium::start().await;
-        browser.resize(1280, 800).await;
-        browser.visit(&format!("{}/console{link}", self.url)).await;
-        wait_until_loaded(&browser).await;
-        open_page(&browser, "#/funnel").await;
-        browser
-    }
+async fn sign_in(tunnel: &Tunnel, lan: &Lan, role: &str) -> Chromium {
+    let printed = lan.cli(1, &format!("console --role {role} --owner alice"));
+    let (_, link) = printed.lines().next().and_then(|line| line.split_once("/console")).expect("a link");
+    let browser = Chromium::start().await;
+    browser.resize(1280, 800).await;
+    browser.visit(&format!("{}/console{link}", tunnel.url)).await;
+    wait_until_loaded(&browser).await;
+    open_page(&browser, "#/funnel").await;
+    browser
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -53,8 +29,8 @@ async fn admin_sets_up_funnel() {
     let (installed, missing) = (program("tailscaled"), net.dir().join("tailscaled"));
     net.lan.reconfigure(3, &installed.display().to_string(), &missing.display().to_string());
     net.lan.start().await;
-    let tunnel = Tunnel::open(&net).await;
-    let browser = tunnel.sign_in(&net.lan, "admin").await;
+    let tunnel = open_tunnel(&net).await;
+    let browser = sign_in(&tunnel, &net.lan, "admin").await;
     let shows = async |text: &str| browser.shows(text, TIMEOUT).await;
     browser.run(RECORD_ERRORS).await;
     shows("No node may use Funnel").await;
@@ -103,7 +79,7 @@ async fn admin_sets_up_funnel() {
     assert_eq!(browser.run("return errors").await, serde_json::json!([]));
     drop(browser);
 
-    let browser = tunnel.sign_in(&net.lan, "network-admin").await;
+    let browser = sign_in(&tunnel, &net.lan, "network-admin").await;
     browser.shows("An admin can enable Funnel", PAGE_TIMEOUT).await;
     assert_eq!(browser.run("return document.querySelectorAll('#funnel-switch').length").await, 0);
 }
@@ -114,8 +90,8 @@ async fn one_dialog_sets_up_the_requirements() {
     let mut net = FunnelLan::without_dns().await;
     net.lan.start().await;
     net.set_policy(1, r#"{"tagOwners": {"tag:web": []}}"#);
-    let tunnel = Tunnel::open(&net).await;
-    let browser = tunnel.sign_in(&net.lan, "admin").await;
+    let tunnel = open_tunnel(&net).await;
+    let browser = sign_in(&tunnel, &net.lan, "admin").await;
     browser.click("#funnel-switch").await;
     for (field, value) in [("domain", "net.example.com"), ("nameServers", "vpn.example.com"), ("allow", "tag:wbe")] {
         browser.fill(&format!("#field-{field}"), value).await;

@@ -163,6 +163,7 @@ fn referenced_commands_exist() {
         "federated-identities",
         "lock",
         "funnel",
+        "apps",
         "id-tokens",
         "recordings",
         "webhooks",
