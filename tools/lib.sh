@@ -90,6 +90,20 @@ apt_install() {
     die "apt-get could not install: $*"
 }
 
+# conda_install PREFIX PACKAGE...: replaces PREFIX with these packages from conda-forge.
+conda_install() {
+  local prefix=$1 installer
+  shift
+  for installer in micromamba mamba conda; do
+    have "$installer" || continue
+    say "installing: $*"
+    rm -rf "$prefix"
+    "$installer" create --yes --quiet --prefix "$prefix" --override-channels --channel conda-forge "$@" >&2
+    return
+  done
+  die "not installed: $*. Install micromamba, mamba or conda, then try again."
+}
+
 # npm_install DIRECTORY: installs the locked packages in DIRECTORY/node_modules, unless they are up to date.
 npm_install() (
   directory=$root/$1

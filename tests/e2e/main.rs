@@ -70,6 +70,7 @@ mod posture;
 mod probes;
 mod progress;
 mod provisioning;
+mod published;
 mod quorum;
 mod recording;
 mod registrations;

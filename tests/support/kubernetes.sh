@@ -25,23 +25,16 @@ kubernetes_install() {
 }
 
 kubernetes_download() {
-  local installer program
+  local program
   have openssl || apt_install openssl
-  for installer in micromamba mamba conda; do
-    have "$installer" || continue
-    say "installing Kubernetes $kubernetes_version, etcd $etcd_version and Helm $helm_version (about 700 MB)"
-    rm -rf "$1"
-    "$installer" create --yes --quiet --prefix "$1" --override-channels --channel conda-forge \
-      "kubernetes-server=$kubernetes_version" "kubernetes-client=$kubernetes_version" "etcd=$etcd_version" \
-      "kubernetes-helm=$helm_version" >&2
-    mkdir "$1/pinned"
-    for program in etcd helm kube-apiserver kube-controller-manager kubectl; do
-      ln -s "../bin/$program" "$1/pinned/"
-    done
-    touch "$1/installed"
-    return
+  say "Kubernetes, etcd and Helm need about 700 MB"
+  conda_install "$1" "kubernetes-server=$kubernetes_version" "kubernetes-client=$kubernetes_version" \
+    "etcd=$etcd_version" "kubernetes-helm=$helm_version"
+  mkdir "$1/pinned"
+  for program in etcd helm kube-apiserver kube-controller-manager kubectl; do
+    ln -s "../bin/$program" "$1/pinned/"
   done
-  die "Kubernetes is installed with micromamba, mamba or conda. Install one of them, then try again."
+  touch "$1/installed"
 }
 
 # kubernetes_isolate SCRIPT ARGUMENT...: restarts the script in a network namespace that has only loopback, and in a PID
