@@ -1,5 +1,6 @@
 //! Tests for each command's output and requests.
 
+mod app_status;
 mod cluster;
 mod debug_bundle;
 mod errors;
