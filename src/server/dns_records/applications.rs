@@ -85,7 +85,9 @@ async fn update(cluster: &Cluster, provider: &DnsProvider, entrances: &Entrances
     if name.attempted.as_ref() == Some(&wanted) && Instant::now() < name.next {
         return;
     }
-    let Some(owner) = cluster.linearizable().await.ok().and_then(|view| owner_record(&view)) else { return };
+    // A new leader's view may lack an application that has just been restored.
+    let confirmed = cluster.linearizable().await.ok().filter(|view| apps::by_domain(view, domain).is_some() == is_used);
+    let Some(owner) = confirmed.and_then(|view| owner_record(&view)) else { return };
     let result = match ServerName::find(provider, domain).await {
         Ok(records) if is_used => publish(&records, owner, entrances).await,
         Ok(records) => remove(&records, &owner).await.map(|()| Outcome::Done).map_err(PublishError::from),
