@@ -18,7 +18,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
-use tokio::sync::OnceCell;
+use tokio::sync::{OnceCell, OwnedSemaphorePermit, Semaphore};
 use tokio_rustls::TlsConnector;
 use tokio_util::sync::CancellationToken;
 
@@ -68,32 +68,45 @@ pub struct Backend {
     pub retired: CancellationToken,
     dial: Dial,
     connector: OnceCell<TlsConnector>,
-    /// Oldest first, with the time of their release.
-    idle: Mutex<Vec<(SendRequest<RequestBody>, Instant)>>,
+    /// Oldest first.
+    idle: Mutex<Vec<Idle>>,
+    /// Limits the reusable connections of all targets together, because each takes a file descriptor.
+    slots: Arc<Semaphore>,
+}
+
+struct Idle {
+    sender: SendRequest<RequestBody>,
+    since: Instant,
+    slot: OwnedSemaphorePermit,
 }
 
 /// An HTTP/1.1 connection to a target. Unless it is released, it closes after its request.
 pub struct Connection {
     pub sender: SendRequest<RequestBody>,
     pub backend: Arc<Backend>,
+    slot: Option<OwnedSemaphorePermit>,
 }
 
 impl Backend {
-    pub fn new(endpoint: Endpoint, dial: Dial, retired: CancellationToken) -> Self {
-        Self { endpoint, health: Health::default(), retired, dial, connector: OnceCell::new(), idle: Mutex::default() }
+    pub fn new(endpoint: Endpoint, dial: Dial, slots: Arc<Semaphore>, retired: CancellationToken) -> Self {
+        let (connector, idle) = (OnceCell::new(), Mutex::default());
+        Self { endpoint, health: Health::default(), retired, dial, connector, idle, slots }
     }
 
     /// Takes the connection that was used last, if it has been idle for less than `max_idle`.
     pub fn reuse(self: &Arc<Self>, max_idle: Duration) -> Option<Connection> {
         let mut idle = lock(&self.idle);
         // A connection only becomes ready once both bodies of its last request have been transferred in full.
-        let position = idle.iter().rposition(|(sender, _)| sender.is_ready())?;
-        (idle[position].1.elapsed() < max_idle)
-            .then(|| Connection { sender: idle.remove(position).0, backend: self.clone() })
+        let position = idle.iter().rposition(|it| it.sender.is_ready())?;
+        if idle[position].since.elapsed() >= max_idle {
+            return None;
+        }
+        let Idle { sender, slot, .. } = idle.remove(position);
+        Some(Connection { sender, backend: self.clone(), slot: Some(slot) })
     }
 
     pub fn close_unused(&self) {
-        lock(&self.idle).retain(|(sender, since)| !sender.is_closed() && since.elapsed() < IDLE_TIMEOUT);
+        lock(&self.idle).retain(|it| !it.sender.is_closed() && it.since.elapsed() < IDLE_TIMEOUT);
     }
 
     /// Opens a new connection. The future is boxed, because TLS would make every request's future large.
@@ -105,7 +118,7 @@ impl Backend {
                 // If the target's host is down, requests would hang on these.
                 lock(&self.idle).clear();
             }
-            result.map(|sender| Connection { sender, backend: self.clone() })
+            result.map(|sender| Connection { sender, backend: self.clone(), slot: None })
         })
     }
 
@@ -148,13 +161,15 @@ impl Backend {
 }
 
 impl Connection {
-    /// Keeps the connection for another request.
+    /// Keeps the connection for another request, if there is room.
     pub fn release(self) {
-        let mut idle = lock(&self.backend.idle);
+        let Self { sender, backend, slot } = self;
+        let Some(slot) = slot.or_else(|| backend.slots.clone().try_acquire_owned().ok()) else { return };
+        let mut idle = lock(&backend.idle);
         if idle.len() == MAX_IDLE {
             idle.remove(0);
         }
-        idle.push((self.sender, Instant::now()));
+        idle.push(Idle { sender, since: Instant::now(), slot });
     }
 }
 

@@ -15,7 +15,7 @@ pub trait Gate: Send + Sync + 'static {
     /// Decides on a request, and replaces its credentials with the visitor's identity.
     ///
     /// The request is for the application's domain, and its URI has only a path and a query. It has at most one `Cookie`
-    /// header, and no hop-by-hop headers. The proxy forwards the path as it is.
+    /// header, and no hop-by-hop header except for a WebSocket's `Upgrade`. The proxy forwards the path as it is.
     fn check(&self, visit: Visit<'_>, request: &mut Parts) -> Verdict;
 
     /// Removes the headers that an application may not set from its response.

@@ -105,7 +105,7 @@ impl Proxy {
     /// Starts the proxy, which does nothing until an application exists. Canceling `stop` closes all connections.
     pub fn start(env: Environment, stop: &CancellationToken) -> Self {
         let proxy = Self(Arc::new(Shared {
-            upstreams: Upstreams::new(env.cluster.clone(), env.dial.clone(), stop.clone()),
+            upstreams: Upstreams::new(env.cluster.clone(), env.dial.clone(), env.limits.total, stop.clone()),
             leases: Leases::new(env.limits),
             anonymous_requests: FailureLimiter::new(ANONYMOUS_REQUESTS_PER_MINUTE),
             access_log: AccessLog::default(),

@@ -8,6 +8,7 @@ use quorumscale_cluster::Cluster;
 use quorumscale_state::State;
 use quorumscale_state::apps::{self, App, Target};
 use std::sync::{Arc, Mutex};
+use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 
 type ById = foldhash::HashMap<u64, Arc<Upstream>>;
@@ -15,6 +16,7 @@ type ById = foldhash::HashMap<u64, Arc<Upstream>>;
 pub struct Upstreams {
     cluster: Cluster,
     dial: Dial,
+    pool_slots: Arc<Semaphore>,
     stop: CancellationToken,
     current: ArcSwap<ById>,
     /// The log index that `current` reflects. The lock also serializes updates.
@@ -36,8 +38,9 @@ pub struct Upstream {
 pub struct Tried(u64);
 
 impl Upstreams {
-    pub fn new(cluster: Cluster, dial: Dial, stop: CancellationToken) -> Self {
-        Self { cluster, dial, stop, current: ArcSwap::default(), index: Mutex::default() }
+    pub fn new(cluster: Cluster, dial: Dial, max_pooled: usize, stop: CancellationToken) -> Self {
+        let pool_slots = Arc::new(Semaphore::new(max_pooled));
+        Self { cluster, dial, pool_slots, stop, current: ArcSwap::default(), index: Mutex::default() }
     }
 
     /// Returns the targets for this version of an application or a later one, or `None` if it has been deleted.
@@ -92,7 +95,9 @@ impl Upstreams {
             let endpoint =
                 Endpoint { addresses: target.resolve(state), tls: spec.tls.clone(), domain: spec.domain.to_string() };
             let unchanged = previous.iter().find(|backend| backend.endpoint == endpoint).cloned();
-            unchanged.unwrap_or_else(|| Arc::new(Backend::new(endpoint, self.dial.clone(), self.stop.child_token())))
+            unchanged.unwrap_or_else(|| {
+                Arc::new(Backend::new(endpoint, self.dial.clone(), self.pool_slots.clone(), self.stop.child_token()))
+            })
         };
         let header = |text: &str| HeaderValue::from_str(text).unwrap_or(HeaderValue::from_static("invalid"));
         Upstream {

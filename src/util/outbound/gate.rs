@@ -7,6 +7,7 @@
 //! | Exempt | Reason |
 //! |---|---|
 //! | Logins through an identity provider, and its keys and those of federated issuers | A person or a workload has asked this cluster for access, and no existing token is spent |
+//! | Requests and health checks to applications' targets | They only reach nodes that have joined this cluster's tailnet |
 //! | Relay maps | They are only read, and clients need them |
 //! | Connections to the cluster's replicas, and probes of its own address | They don't use these clients |
 
