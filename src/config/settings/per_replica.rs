@@ -170,7 +170,7 @@ declare! {
          one from a busier address.",
         range(1, 1_000_000);
     FUNNEL_MAX_CONNECTIONS_PER_NODE: Number = "funnel.max_connections_per_node", Value("1024"),
-        "The maximum number of connections that this replica forwards to one node.",
+        "The maximum number of connections that this replica forwards to one node or application.",
         range(1, 1_000_000);
     FUNNEL_MAX_CONNECTIONS_PER_ADDRESS: Number = "funnel.max_connections_per_address", Value("128"),
         "The maximum number of connections that this replica forwards from one IPv4 address or IPv6 /64.",
