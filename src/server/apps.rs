@@ -41,6 +41,7 @@ pub fn entrance(
         cluster: cluster.clone(),
         policies: policies.clone(),
         server_url: routers::server_url(live),
+        providers: Live::derived(live, |config| quorumscale_operations::providers::describe(&config.oidc, &[])),
         requestable_groups: Live::derived(live, |config| config.get(key::ACCESS_REQUESTS_GROUPS)),
         has_console: config.get(key::CONSOLE_ENABLED),
         limits: config.limits,

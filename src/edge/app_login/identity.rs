@@ -62,13 +62,11 @@ pub struct Profile {
 }
 
 impl Profile {
-    pub fn new(state: &State, policy: &PolicyView, app: &App, user: &User, is_namesake: bool) -> Self {
+    pub fn new(state: &State, policy: &PolicyView, app: &App, user: &User, login: String) -> Self {
         let is_foreign = |label: &str| policy_names::foreign_names(state, user).any(|name| name == label);
-        // Names cannot contain a slash, so the result is nobody else's.
-        let is_ambiguous = is_namesake || user.name.is_empty() || is_foreign(&user.name);
         Self {
             id: user.id,
-            login: if is_ambiguous { format!("{}/{}", user.name, user.id) } else { user.name.clone() },
+            login,
             email: if is_foreign(&user.email) { String::new() } else { user.email.clone() },
             name: user.display_name.replace(char::is_control, " "),
             groups: groups(state, policy, app, user.id),

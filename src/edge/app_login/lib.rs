@@ -9,7 +9,7 @@
 //! |---|---|
 //! | `credential` | takes our cookies and tokens out of a request, and keeps applications from setting those cookies |
 //! | `visitor` | checks a credential, and remembers the result for a connection |
-//! | `identity`, `namesakes` | the headers and the signed token that an application receives |
+//! | `identity`, `user_names` | the headers and the signed token that an application receives |
 //! | `public_path` | matches the paths that need no login |
 //! | `browser` | recognizes navigations, and requests that another origin has started |
 //! | `reserved` | serves the paths below `/.quorumscale/` |
@@ -20,27 +20,28 @@
 mod browser;
 mod credential;
 mod identity;
-mod namesakes;
 mod public_path;
 mod reserved;
 mod responses;
 #[cfg(test)]
 mod tests;
+mod user_names;
 mod visitor;
 
 use bytes::Bytes;
 use credential::{Credentials, Source};
 use http::request::Parts;
 use http::{HeaderMap, Response, StatusCode};
-use namesakes::Namesakes;
 use quorumscale_apps::{Gate, Verdict, Visit};
 use quorumscale_cluster::Cluster;
 use quorumscale_limits::{FailureLimiter, Limits, SourceNetwork};
 use quorumscale_operations::app_sign_in::{Tickets, url_at};
 use quorumscale_policy::CompiledPolicies;
+use quorumscale_state::people::addresses::Provider;
 use quorumscale_util::live::Live;
 use quorumscale_util::work::count_refusal;
 use std::sync::Arc;
+use user_names::UserNames;
 use visitor::Outcome;
 
 /// The dependencies and settings of [`Login`].
@@ -49,6 +50,8 @@ pub struct Options {
     pub policies: Arc<CompiledPolicies>,
     /// The URL at which users sign in.
     pub server_url: Live<String>,
+    /// The identity providers.
+    pub providers: Live<Vec<Provider>>,
     /// The value of `access_requests.groups`.
     pub requestable_groups: Live<Vec<String>>,
     /// Whether the console is enabled, where users request access.
@@ -60,7 +63,7 @@ pub struct Options {
 pub struct Login {
     options: Options,
     tickets: Tickets,
-    namesakes: Namesakes,
+    names: UserNames,
     /// Limits the invalid credentials per address, each of which costs a request to the leader.
     failures: FailureLimiter,
     /// Limits the sign-ins and sign-outs per address.
@@ -71,7 +74,7 @@ impl Login {
     pub fn new(options: Options) -> Self {
         Self {
             tickets: Tickets::new(&options.cluster),
-            namesakes: Namesakes::default(),
+            names: UserNames::default(),
             failures: FailureLimiter::new(options.limits.failed_keys_per_minute),
             sign_ins: FailureLimiter::new(options.limits.lookups_per_minute),
             options,

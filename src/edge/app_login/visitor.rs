@@ -95,7 +95,8 @@ impl Login {
     }
 
     fn profile(&self, state: &Arc<State>, app: &App, user: UserId) -> Option<Profile> {
-        let (policy, is_namesake) = (self.options.policies.in_force(state), self.namesakes.contains(state, user));
-        Some(Profile::new(state, &policy, app, state.user(user)?, is_namesake))
+        let user = state.user(user)?;
+        let login = self.names.of(state, &self.options.providers.get(), user);
+        Some(Profile::new(state, &self.options.policies.in_force(state), app, user, login))
     }
 }

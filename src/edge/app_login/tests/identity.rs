@@ -2,6 +2,8 @@
 
 use super::*;
 use quorumscale_jwt::KeySet;
+use quorumscale_state::people::PeopleEdit;
+use quorumscale_state::people::addresses::Provider;
 use quorumscale_state::{ProviderUser, UserAccess};
 
 const CLAIMED: [(&str, &str); 8] = [
@@ -16,7 +18,11 @@ const CLAIMED: [(&str, &str); 8] = [
 ];
 
 pub fn add_provider_user(world: &World, name: &str) -> UserId {
-    let provider_id = format!("https://idp.example.com/{name}");
+    log_in(world, name, name)
+}
+
+fn log_in(world: &World, subject: &str, name: &str) -> UserId {
+    let provider_id = format!("https://idp.example.com/{subject}");
     world.write(Command::PutProviderUser(ProviderUser {
         provider_id: provider_id.clone(),
         name: Some(name.into()),
@@ -134,24 +140,71 @@ async fn application_neither_sees_nor_sets_our_cookies() {
     assert_eq!(headers.get_all("set-cookie").iter().collect::<Vec<_>>(), ["a=1; Path=/", "next=/quorumscale_x"]);
 }
 
+/// Returns the name under which a user arrives, which must be the same in the header and the token.
+async fn arrives_as(world: &mut World, user: UserId) -> String {
+    let cookie = world.sign_in("wiki", user).await;
+    let reply = world.get("wiki", &cookie).await;
+    let name = reply.forwarded()["remote-user"].to_str().unwrap().to_owned();
+    assert_eq!(claims(world, "wiki", &reply).await.unwrap()["preferred_username"], name.as_str());
+    name
+}
+
 #[tokio::test]
-async fn namesake_never_arrives_under_the_name_of_another_user() {
+async fn name_from_a_provider_matches_no_account_until_an_admin_confirms_it() {
     let mut world = World::new();
     world.grant(&[], &["*"]);
+    let user = log_in(&world, "42", "root");
+    assert_eq!(arrives_as(&mut world, user).await, format!("root-id{user}"));
+    log_in(&world, "42", "admin");
+    assert_eq!(arrives_as(&mut world, user).await, format!("admin-id{user}"));
+
+    world.write(Command::People(PeopleEdit::Rename { user, name: "carol".into(), author: "test".into() }));
+    log_in(&world, "42", "root");
+    assert_eq!(arrives_as(&mut world, user).await, "carol");
+
+    // A numbered name gives way to the provider's.
+    world.write(Command::RenameUser { id: user, name: format!("user-{user}") });
+    log_in(&world, "42", "root");
+    assert_eq!(arrives_as(&mut world, user).await, format!("root-id{user}"));
+}
+
+#[tokio::test]
+async fn chosen_name_neither_takes_nor_changes_that_of_another_user() {
+    let mut world = World::new();
+    world.grant(&[], &["*"]);
+    let (ann, other) = (world.ann, add_provider_user(&world, "Ann"));
+    assert_eq!(arrives_as(&mut world, ann).await, "ann");
+    assert_eq!(arrives_as(&mut world, other).await, format!("Ann-id{other}"));
+
+    let lookalike = add_user(&world.cluster, &format!("ann-ID{other}"), "", "");
+    assert_eq!(arrives_as(&mut world, lookalike).await, format!("ann-ID{other}-id{lookalike}"));
+}
+
+#[tokio::test]
+async fn assigned_name_is_plain_unless_another_user_has_an_equal_claim() {
+    let mut world = World::new();
+    world.grant(&[], &["*"]);
+    let provider = Provider {
+        issuer: "https://idp.example.com".into(),
+        is_primary: true,
+        trusts_usernames: Some(true),
+        listed: Default::default(),
+        is_email_unverified: false,
+    };
+    world.login.options.providers = vec![provider].into();
     let carol = add_provider_user(&world, "carol");
     let cookie = world.sign_in("wiki", carol).await;
     assert_eq!(world.get("wiki", &cookie).await.forwarded()["remote-user"], "carol");
 
     let [ann, upper_ann, upper_carol] = ["ann", "Ann", "Carol"].map(|name| add_provider_user(&world, name));
-    assert_eq!(world.get("wiki", &cookie).await.forwarded()["remote-user"], format!("carol/{carol}"));
+    assert_eq!(world.get("wiki", &cookie).await.forwarded()["remote-user"], format!("carol-id{carol}"));
     for (user, login) in [
         (world.ann, "ann".to_owned()),
-        (ann, format!("ann/{ann}")),
-        (upper_ann, format!("Ann/{upper_ann}")),
-        (upper_carol, format!("Carol/{upper_carol}")),
+        (ann, format!("ann-id{ann}")),
+        (upper_ann, format!("Ann-id{upper_ann}")),
+        (upper_carol, format!("Carol-id{upper_carol}")),
     ] {
-        let cookie = world.sign_in("wiki", user).await;
-        assert_eq!(world.get("wiki", &cookie).await.forwarded()["remote-user"], login);
+        assert_eq!(arrives_as(&mut world, user).await, login);
     }
 }
 

@@ -92,6 +92,7 @@ fn gate(cluster: &Cluster) -> Login {
         cluster: cluster.clone(),
         policies: Arc::default(),
         server_url: "https://vpn.example.com".into(),
+        providers: Default::default(),
         requestable_groups: vec!["group:oncall".to_owned()].into(),
         has_console: true,
         limits: Limits { failed_keys_per_minute: FAILURES, lookups_per_minute: 10 * FAILURES, ..Limits::default() },

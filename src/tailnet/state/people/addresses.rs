@@ -43,6 +43,28 @@ enum Claim {
     Listed,
 }
 
+/// The party that chose a user's name, from least to most trusted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum NameSource {
+    /// The user may have chosen the name at their provider.
+    User,
+    /// The provider assigns names, or vouches for this one as an address.
+    Provider,
+    /// An admin or a directory.
+    Admin,
+}
+
+pub fn name_source(state: &State, providers: &[Provider], user: &User) -> NameSource {
+    let assigns_names = || Addresses::for_login(state, providers, &user.provider_id).source.trusts_usernames();
+    if user.provider_id.is_empty() || person(state, user.id).keeps_name || has_provisioned_name(state, user) {
+        NameSource::Admin
+    } else if user.name.contains('@') || assigns_names() == Some(true) {
+        NameSource::Provider
+    } else {
+        NameSource::User
+    }
+}
+
 /// The provider and the directory that vouch for a user's addresses.
 #[derive(Clone, Copy)]
 struct Source<'a> {

@@ -46,7 +46,7 @@ pub(crate) fn log_in(txn: &mut Transaction, login: &ProviderUser, providers: &[P
     };
     let inherited =
         txn.user_by_provider_id(id).map_or_else(|| Inherited::from(txn, &is_same), |_| Inherited::default());
-    let mut profile = login.clone();
+    let (mut profile, old_name) = (login.clone(), txn.user_by_provider_id(id).map(|user| user.name.clone()));
     // Releases before 0.5.0 settled the addresses before they logged the command, which then has no providers.
     if !providers.is_empty() {
         for user in Addresses::for_login(txn, providers, id).settle(&mut profile) {
@@ -55,7 +55,15 @@ pub(crate) fn log_in(txn: &mut Transaction, login: &ProviderUser, providers: &[P
     }
     let user = provider::store(txn, &profile, inherited);
     let withheld = vouched.into_iter().find(|address| !user.has_label(address));
-    edit_person(txn, user.id, |person| person.withheld_address = withheld);
+    // A login replaces a kept name that has become a numbered one. The new name must not pass for an admin's choice.
+    let is_own_choice = txn.has_current_rules()
+        && old_name.is_some_and(|old| old != user.name)
+        && login.name.as_ref() == Some(&user.name)
+        && !user.name.contains('@');
+    edit_person(txn, user.id, |person| {
+        person.withheld_address = withheld;
+        person.keeps_name &= !is_own_choice;
+    });
     Ok(Done::User(find(txn, user.id)?))
 }
 
