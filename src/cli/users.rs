@@ -290,7 +290,7 @@ async fn roles(context: &mut Context<'_>) -> Result<(), Error> {
         table.row(vec![
             user.id.as_str().into(),
             user.name.as_str().into(),
-            user.role.as_str().into(),
+            (if user.guest { "guest" } else { user.role.as_str() }).into(),
             Cell::list(&user.groups),
             status(user, statuses.get(&user.id).map_or("", String::as_str)),
             user.refreshed_at.as_deref().map(go_format::table_time).unwrap_or_default().into(),

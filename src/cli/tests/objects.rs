@@ -580,6 +580,18 @@ ID | Time                | Who               | From                | Action     
 }
 
 #[test]
+fn roles_mark_guests() {
+    let users =
+        r#"{"users":[{"id":"2","name":"bob","role":"member"},{"id":"3","name":"gail","role":"member","guest":true}]}"#;
+    let fake = Fake::new(move |received| {
+        (200, if received.line.contains("/user/search") { r#"{"total":0,"users":[]}"# } else { users }.into())
+    });
+    let output = call("users roles").at(&fake);
+    let has = |name: &str, role: &str| output.out.lines().any(|line| line.contains(name) && line.contains(role));
+    assert!(has("bob", "member") && has("gail", "guest") && !has("gail", "member"), "{output:?}");
+}
+
+#[test]
 fn roles_show_the_status_from_the_server() {
     for (reported, shown) in [
         (r#","status":"invited""#, "invited"),

@@ -353,7 +353,7 @@ pub enum UserConflict {
     DisabledRecipient(String),
     #[error("{id:?} cannot be selected for {user}: choose from the list of their items")]
     UnknownAsset { id: String, user: String },
-    #[error("{0} is a guest, who can only open applications: to add nodes, ask an admin to make them a member")]
+    #[error("{0} is a guest, who can only open applications: for nodes or a role, an admin must make them a member")]
     Guest(String),
     #[error("{0} has nodes or a role, which a guest cannot have: remove those first, or keep them a member")]
     NotOnlyGuest(String),

@@ -134,6 +134,21 @@ fn update(planner: &mut Planner<'_>, entry: &document::User, user: &User) -> Che
     Ok(())
 }
 
+fn set_guest(
+    planner: &mut Planner<'_>,
+    id: UserId,
+    guest: bool,
+    details: &mut Vec<String>,
+    requests: &mut Vec<ApplyRequest>,
+) -> Checked {
+    if guest != is_guest(&planner.state, id) {
+        details.push(format!("guest: {} -> {guest}", !guest));
+        requests.push(ApplyRequest::to(V1::setUserGuest.at([&id])).with(json!({ "guest": guest })));
+        planner.rehearse(Command::People(PeopleEdit::SetGuest { user: id, is_guest: guest }))?;
+    }
+    Ok(())
+}
+
 fn change_access(
     planner: &mut Planner<'_>,
     entry: &document::User,
@@ -153,6 +168,10 @@ fn change_access(
     if role < user.access.role || disabled && !user.suspended {
         check_not_caller(planner, id)?;
     }
+    // A guest cannot have a role, so the order depends on the direction.
+    if entry.guest == Some(false) {
+        set_guest(planner, id, false, details, requests)?;
+    }
     if role != user.access.role {
         details.push(format!("role: {} -> {role}", user.access.role));
         let request = ApplyRequest::to(V1::setUserRole.at([&id])).with(json!({ "role": role.name() }));
@@ -163,10 +182,8 @@ fn change_access(
             false => Command::People(PeopleEdit::AssignRole { user: id, role }),
         })?;
     }
-    if let Some(guest) = entry.guest.filter(|guest| *guest != is_guest(&planner.state, id)) {
-        details.push(format!("guest: {} -> {guest}", !guest));
-        requests.push(ApplyRequest::to(V1::setUserGuest.at([&id])).with(json!({ "guest": guest })));
-        planner.rehearse(Command::People(PeopleEdit::SetGuest { user: id, is_guest: guest }))?;
+    if entry.guest == Some(true) {
+        set_guest(planner, id, true, details, requests)?;
     }
     if disabled != user.suspended {
         details.push(format!("disabled: {} -> {disabled}", user.suspended));

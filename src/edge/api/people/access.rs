@@ -16,9 +16,10 @@ use quorumscale_cluster::WriteContext;
 use quorumscale_config::duration;
 use quorumscale_state::people::access::{self, RequestStatus};
 use quorumscale_state::people::{self};
-use quorumscale_state::{State as View, User};
+use quorumscale_state::{State as View, User, apps};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 pub(crate) fn operations() -> Vec<Operation> {
@@ -178,7 +179,14 @@ async fn list(State(options): State<Arc<Options>>, ReadState(view): ReadState) -
 }
 
 async fn list_own(State(options): State<Arc<Options>>, me: Myself, ReadState(view): ReadState) -> Json<AccessRequests> {
-    Json(render(&options, access::requests(&view).filter(|(user, _)| user.id == me.user.id).collect()))
+    let mut own = render(&options, access::requests(&view).filter(|(user, _)| user.id == me.user.id).collect());
+    if people::is_guest(&view, me.user.id) {
+        // The other groups would give a guest nothing, and their names describe the network.
+        let policy = options.policies.in_force(&view);
+        let useful: BTreeSet<&str> = apps::all(&view).flat_map(|app| policy.app_sources(&view, app)).collect();
+        own.requestable_groups.retain(|group| useful.contains(group.as_str()));
+    }
+    Json(own)
 }
 
 async fn create(

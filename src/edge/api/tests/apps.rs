@@ -177,6 +177,21 @@ async fn guest_cannot_add_nodes() {
 }
 
 #[tokio::test]
+async fn guest_is_offered_only_the_groups_that_open_an_application() {
+    let (world, alice, bob) = World::with_web_server().await;
+    world.set_policy(json!({"groups": {"group:readers": [], "group:servers": []}, "grants": []})).await;
+    world.publish_app("wiki", &["group:readers"]).await;
+    let groups = json!(["group:readers", "group:servers"]);
+    world.ok("PATCH", "/settings", json!({"values": {"access_requests.groups": groups}})).await;
+    world.ok("POST", &format!("/user/{bob}/guest"), json!({"guest": true})).await;
+    for (user, expected) in [(alice, groups), (bob, json!(["group:readers"]))] {
+        let session = world.session_of(user).await.unwrap();
+        let own = session.ok(&world.network(), "GET", "/account/access", Value::Null).await;
+        assert_eq!(own["requestableGroups"], expected);
+    }
+}
+
+#[tokio::test]
 async fn members_see_only_their_own_applications_and_tokens() {
     let (world, alice, bob) = World::with_web_server().await;
     world.publish_app("wiki", &["alice", "bob"]).await;

@@ -1,6 +1,6 @@
 //! Decides whether a person is admitted. Every sign-in, credential and node asks here.
 
-use super::{Person, directory, find};
+use super::{Person, all, directory, find};
 use crate::apply::Transaction;
 use crate::table::Users;
 use crate::{Refused, Role, State, Time, User, UserId, user};
@@ -49,7 +49,8 @@ pub(crate) struct Inherited {
     pub is_barred: bool,
     /// The person was deleted, or a directory has deactivated them. A directory or an admin can admit them again.
     pub needs_approval: bool,
-    pub end: Option<Time>,
+    end: Option<Time>,
+    is_guest: bool,
 }
 
 impl Inherited {
@@ -60,14 +61,21 @@ impl Inherited {
             found.is_barred |= of(state, user.id) == Err(Exclusion::Admin);
             found.needs_approval |= of(state, user.id) == Err(Exclusion::Directory);
         }
+        found.is_guest = all(state).any(|(user, it)| it.is_guest && matches(user, directory::user(state, user.id)));
         let deleted = directory::deleted::all(state).filter(|(_, it, record)| matches(&it.user, record.as_ref()));
         if let Some((_, it, record)) = deleted.last() {
             found.end = it.person.as_ref().and_then(|person| person.end);
+            found.is_guest |= it.person.as_ref().is_some_and(|person| person.is_guest);
             found.needs_approval |= record.is_some() || state.has_current_rules();
             found.is_barred |= it.user.suspended && suspension(it.person.as_ref(), record.as_ref()) == Exclusion::Admin
                 || found.end.is_some_and(|end| end <= state.clock());
         }
         found
+    }
+
+    /// Copies the limits to the new user's record.
+    pub(super) fn pass_to(self, person: &mut Person) {
+        (person.end, person.is_guest) = (self.end, self.is_guest);
     }
 }
 

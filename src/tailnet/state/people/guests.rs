@@ -1,9 +1,9 @@
-//! Guests, who sign in to open applications, but cannot add nodes.
+//! Guests, who sign in to open applications, but cannot have nodes or a role.
 
 use super::{audited, edit_person, find};
 use crate::apply::{Edited, Transaction};
-use crate::table::{Nodes, PreAuthKeys};
-use crate::{Command, Owner, Refused, Role, State, UserConflict, UserId};
+use crate::table::{Nodes, PreAuthKeys, Users};
+use crate::{Command, Owner, Refused, Role, State, User, UserConflict, UserId};
 
 pub fn is_guest(state: &State, user: UserId) -> bool {
     state.tables.people.get(&user).is_some_and(|person| person.is_guest)
@@ -21,6 +21,26 @@ pub(super) fn set(txn: &mut Transaction, id: UserId, is_guest: bool) -> Result<E
     }
     edit_person(txn, id, |person| person.is_guest = is_guest);
     audited("user.guest", &user, if is_guest { "now a guest" } else { "now a member" })
+}
+
+/// Refuses a role that an admin assigns to a guest.
+pub(crate) fn check_role(state: &State, user: &User, role: Role) -> Result<(), Refused> {
+    if role > Role::Member && is_guest(state, user.id) {
+        return Err(UserConflict::Guest(user.name.clone()).into());
+    }
+    Ok(())
+}
+
+/// Discards a guest's role from any other source, such as `oidc.roles`. Refusing it would block their sign-in, and the
+/// revocations that come with the provider's report.
+pub(super) fn limit_role(txn: &mut Transaction, id: UserId) {
+    if is_guest(txn, id)
+        && let Ok(mut user) = find(txn, id)
+        && user.access.role > Role::Member
+    {
+        user.access.role = Role::Member;
+        txn.put::<Users>(id, user);
+    }
 }
 
 /// Refuses a command that gives a guest a node or an auth key. Checking the result covers every command.

@@ -155,6 +155,7 @@ fn update_user(txn: &mut Transaction, id: UserId, new: &NewInvite) -> Result<(),
     let before = find(txn, id)?;
     let mut user = before.clone();
     user.access.role = new.role.unwrap_or(user.access.role);
+    guests::check_role(txn, &user, user.access.role)?;
     if !new.email.is_empty() && !new.email.eq_ignore_ascii_case(&user.email) {
         if let Some(other) = txn.users().find(|other| other.id != id && other.has_label(&new.email)) {
             return Err(UserConflict::AddressTaken { email: new.email.clone(), user: other.name.clone() }.into());

@@ -8,7 +8,7 @@ use super::admission::{self, Exclusion};
 use super::assets::AssetId;
 use super::directory::{self, DirectoryUser, LinkBy};
 use super::issuance::Issuance;
-use super::{audited, edit_person, end_date, find, identity, merge, person, suspension};
+use super::{audited, edit_person, end_date, find, guests, identity, merge, person, suspension};
 use crate::apply::{Edited, Transaction};
 use crate::credential::console;
 use crate::table::{RefreshTokens, Users};
@@ -125,6 +125,7 @@ pub(super) fn settle_role(txn: &mut Transaction, id: UserId, provided: Option<Ro
 /// Changes the role that an admin gave a linked user.
 pub(super) fn assign_role(txn: &mut Transaction, id: UserId, role: Role) -> Result<Edited, Refused> {
     let user = find(txn, id)?;
+    guests::check_role(txn, &user, role)?;
     let roles = person(txn, id).roles.filter(|_| !user.provider_id.is_empty());
     let provided = roles.ok_or_else(|| UserConflict::ManagedByProvider(user.name.clone()))?.provided;
     if role < provided {

@@ -203,7 +203,7 @@ fn update_groups(txn: &mut Transaction, id: UserId) {
 pub(crate) fn admit(txn: &mut Transaction, user: &mut User, inherited: admission::Inherited) {
     user.suspended = inherited.is_barred || inherited.needs_approval || requires_approval(txn);
     user.suspended |= crate::allow_lists::is_open_to_public(txn, &user.provider_id);
-    edit_person(txn, user.id, |person| person.end = inherited.end);
+    edit_person(txn, user.id, |person| inherited.pass_to(person));
     if user.suspended && !inherited.is_barred {
         edit_person(txn, user.id, |person| person.needs_approval = true);
         alert(txn, AlertKind::UserNeedsApproval, user);
@@ -236,6 +236,7 @@ pub(crate) fn reconcile(txn: &mut Transaction, command: Option<&Command>, done: 
             _ => None,
         };
         local_user::settle_role(txn, id, provided);
+        guests::limit_role(txn, id);
         let was_enabled = txn.record_before::<Users>(&id).is_some_and(|before| !before.suspended);
         if let Ok(user) = find(txn, id)
             && user.suspended

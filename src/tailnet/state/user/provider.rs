@@ -86,6 +86,9 @@ pub(crate) fn set_access(
     used_token: Option<&str>,
 ) -> Outcome {
     let user = User { access: access.clone(), ..User::clone(txn.user(id).ok_or(Refused::UserNotFound)?) };
+    if user.provider_id.is_empty() {
+        people::guests::check_role(txn, &user, access.role)?;
+    }
     if used_token.is_some_and(|used| txn.refresh_token(id).is_none_or(|stored| stored.sealed != used)) {
         return Err(Refused::Stale);
     }

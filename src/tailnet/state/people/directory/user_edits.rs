@@ -54,7 +54,7 @@ pub(super) fn put(
     let may_copy = profile::claim(txn, known, &record, old.as_ref())?;
     let id = known.map_or_else(|| add(txn, &record), Ok)?;
     if let Some(inherited) = inherited {
-        edit_person(txn, id, |person| person.end = inherited.end);
+        edit_person(txn, id, |person| inherited.pass_to(person));
         set_disabled(txn, id, inherited.is_barred)?;
     }
     let before = find(txn, id)?;

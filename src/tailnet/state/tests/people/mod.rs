@@ -2,6 +2,7 @@
 
 mod confirmation;
 mod guessing;
+mod guest_limits;
 mod histories;
 mod identities;
 mod invited;
