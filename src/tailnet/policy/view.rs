@@ -150,7 +150,7 @@ impl PolicyView {
     }
 
     /// Returns whether the policy has no rules and therefore allows all traffic.
-    pub(super) fn is_open(&self) -> bool {
+    pub fn is_open(&self) -> bool {
         self.policy.rules.is_none() && !self.policy.closed
     }
 

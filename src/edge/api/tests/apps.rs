@@ -102,6 +102,30 @@ async fn preview_shows_the_change_and_keeps_the_network_open() {
 }
 
 #[tokio::test]
+async fn first_grant_neither_opens_nor_closes_the_network() {
+    let posture = r#"{"postures": {"posture:mac": ["node:os == 'macos'"]}, "defaultSrcPosture": ["posture:mac"]}"#;
+    for (text, is_closed, status) in [
+        (r#"{"grants": []}"#, true, 200),
+        (r#"{"ACLs": []}"#, true, 200),
+        (r#"{"acls": [], "grants": null}"#, true, 200),
+        // Earlier releases ended a comment at a carriage return.
+        ("{ // note\r\"grants\": []\n}", true, 409),
+        ("// note\r{\"grants\": []}\n", true, 409),
+        (r#"{"acls": null}"#, false, 200),
+        (r#"{"grants": null}"#, false, 200),
+        (posture, false, 200),
+    ] {
+        let (world, ..) = World::with_web_server().await;
+        let put =
+            Command::PutPolicy { text: text.into(), author: "test".into(), expected_version: None, restores: None };
+        world.cluster.write(put).await.unwrap();
+        let response = world.call("POST", "/apps", app("wiki", json!({"allow": ["bob"]}))).await;
+        assert_eq!(response.status, status, "{text:?}: {}", response.text);
+        assert_eq!(world.options.policies.in_force(&world.cluster.view()).restricts_access(), is_closed, "{text:?}");
+    }
+}
+
+#[tokio::test]
 async fn removing_a_source_keeps_other_applications_and_comments() {
     let (world, alice, bob) = World::with_web_server().await;
     let policy =

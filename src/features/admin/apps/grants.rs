@@ -5,7 +5,7 @@ use crate::error::OperationError;
 use crate::policy::groups::{changes_meanings, entry_for};
 use crate::policy::validation;
 use jsonc_parser::cst::{CstArray, CstInputValue, CstNode, CstObject, CstObjectProp, CstRootNode};
-use quorumscale_policy::{user_meant_by, user_named};
+use quorumscale_policy::{PolicyView, user_meant_by, user_named};
 use quorumscale_state::State as View;
 use quorumscale_state::apps::AppName;
 use serde_json::json;
@@ -48,18 +48,28 @@ impl Change {
     }
 
     /// Returns the active policy with this change.
-    pub fn apply(&self, view: &View) -> Result<Edited, OperationError> {
+    pub fn apply(&self, view: &View, active: &PolicyView) -> Result<Edited, OperationError> {
         let text = validation::text(view, None);
         let root = CstRootNode::parse(&quorumscale_util::hujson::normalize(&text), &Default::default());
         let root = root.map_err(|_| OperationError::conflict("cannot edit this policy: add the grant in its text"))?;
         let (sections, mut notes) = (root.object_value_or_set(), Vec::new());
-        let allows_all = field(&sections, "acls").is_none() && field(&sections, "grants").is_none();
+        let has = |name: &str| field(&sections, name).and_then(|it| it.array_value()).is_some();
+        let has_rules = has("acls") || has("grants");
+        // An earlier release may have stored rules that this text hides in a comment, and those still apply.
+        if !has_rules && !active.is_open() {
+            return Err(OperationError::conflict(
+                "cannot find the rules in the policy's text: run \"quorumscale policy check\", and save it again",
+            ));
+        }
+        let has_default_posture = has("defaultSrcPosture");
         let grants = match field(&sections, "grants") {
             Some(section) => section.array_value_or_set(),
             None => sections.array_value_or_set("grants"),
         };
-        if allows_all {
-            grants.append(object([("src", vec!["*"]), ("dst", vec!["*"]), ("ip", vec!["*"])]));
+        if !has_rules {
+            let everything = [("src", vec!["*"]), ("dst", vec!["*"]), ("ip", vec!["*"])];
+            let any_posture = has_default_posture.then(|| ("srcPosture", Vec::new()));
+            grants.append(object(everything.into_iter().chain(any_posture)));
             let note = "the policy had no rules, so it also gets a grant that keeps all traffic between nodes allowed";
             notes.push(note.to_owned());
         }
@@ -161,7 +171,7 @@ fn strings(object: &CstObject, name: &str) -> Vec<(String, CstNode)> {
     elements.into_iter().filter_map(with_text).collect()
 }
 
-fn object<const N: usize>(fields: [(&str, Vec<&str>); N]) -> CstInputValue {
+fn object<'a>(fields: impl IntoIterator<Item = (&'a str, Vec<&'a str>)>) -> CstInputValue {
     let list = |texts: Vec<&str>| CstInputValue::Array(texts.into_iter().map(CstInputValue::from).collect());
     CstInputValue::Object(fields.into_iter().map(|(name, texts)| (name.to_owned(), list(texts))).collect())
 }

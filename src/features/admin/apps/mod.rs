@@ -129,7 +129,7 @@ impl Planner {
             if is_namesake && !change.clears {
                 return Err(OperationError::conflict(namesakes::of_service(view, name.as_str()).concat()));
             }
-            let edited = change.apply(view)?;
+            let edited = change.apply(view, &active)?;
             put.policy = Some(PolicyEdit { text: edited.text.clone(), author, replaces: view.policy_version() });
             state = rehearse(&put)?;
             let checked = validation::validate(&state, &edited.text, &requestable, budget);
