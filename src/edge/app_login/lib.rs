@@ -66,7 +66,7 @@ pub struct Login {
     names: UserNames,
     /// Limits the invalid credentials per address, each of which costs a request to the leader.
     failures: FailureLimiter,
-    /// Limits the sign-ins and sign-outs per address.
+    /// Limits the failed sign-ins and the sign-outs per address.
     sign_ins: FailureLimiter,
 }
 

@@ -27,9 +27,7 @@ impl Login {
         let app: &App = visit.app;
         let is_read = request.method == Method::GET || request.method == Method::HEAD;
         Verdict::Respond(match (request.uri.path(), is_read) {
-            (CALLBACK_PATH, true) => {
-                self.over_limit(visit).unwrap_or_else(|| self.callback(visit, request, credentials))
-            }
+            (CALLBACK_PATH, true) => self.callback(visit, request, credentials),
             (FAILED, true) => page(failed(app)),
             (KEYS, true) => {
                 let keys = json!({"keys": [identity::signing_key(&self.options.cluster, app).public_jwk()]});
@@ -48,8 +46,8 @@ impl Login {
         Some(responses::too_many("sign-ins", wait))
     }
 
-    /// Exchanges a code for a cookie. It always redirects, so that no code stays in the address bar, where the person
-    /// who started the sign-in could ask for it.
+    /// Exchanges a code for a cookie. A valid code is always redirected, even over the limit, so that it doesn't stay in
+    /// the address bar, where the person who started the sign-in could ask for it.
     fn callback(&self, visit: &Visit<'_>, request: &Parts, credentials: &Credentials) -> Response<Bytes> {
         let query = request.uri.query().unwrap_or_default();
         let code = form_urlencoded::parse(query.as_bytes()).find(|(name, _)| name == "code").unwrap_or_default().1;
@@ -64,7 +62,8 @@ impl Login {
             }
             // Another tab has replaced or used the nonce. The browser keeps cookies, so starting over cannot loop.
             Some(Redeemed { path, .. }) if nonce.is_some() || credentials.cookie.is_some() => go_to(&path),
-            _ => go_to(FAILED),
+            Some(_) => go_to(FAILED),
+            None => self.over_limit(visit).unwrap_or_else(|| go_to(FAILED)),
         }
     }
 

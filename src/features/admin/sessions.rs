@@ -7,9 +7,11 @@ use crate::error::{ErrorKind, OperationError, unexpected};
 use crate::{Options, write};
 use quorumscale_cluster::WriteContext;
 use quorumscale_cluster::{Unavailable, WriteError};
-use quorumscale_operations::session::{COOKIE, LINK_LIFETIME, NewSession, SESSION_LIFETIME, SESSION_PREFIX};
+use quorumscale_operations::session::{
+    COOKIE, LINK_LIFETIME, NewSession, SESSION_LIFETIME, SESSION_PREFIX, end_others,
+};
 use quorumscale_state::{
-    AuditValues, Command, ConsoleSession, ConsoleSessionKind, Done, Issuer, Origin, Refused, Role, Time,
+    AuditValues, Command, ConsoleSession, ConsoleSessionKind, Done, Issuer, Origin, Refused, Role, Time, apps,
 };
 use std::sync::Arc;
 use std::time::Duration;
@@ -113,6 +115,22 @@ pub async fn sign_out(
         end_outage_session(options, origin_of(&ctx), &fallback.id).await;
     }
     end(options, ctx, session.id.clone()).await
+}
+
+/// Revokes a user's other sessions if there are applications, because any of them may be behind this browser's cookie
+/// for one.
+pub async fn sign_out_of_apps(
+    options: &Options,
+    ctx: &WriteContext,
+    session: &ConsoleSession,
+) -> Result<(), OperationError> {
+    if !matches!(session.kind, ConsoleSessionKind::Member(_)) || !apps::exist(&options.cluster.view()) {
+        return Ok(());
+    }
+    let (view, origin) = (options.cluster.linearizable().await?, origin_of(ctx));
+    end_others(&options.cluster, &view, session, &origin)
+        .await
+        .map_err(|error| OperationError::write("signing out", error))
 }
 
 pub async fn end(options: &Options, ctx: WriteContext, id: String) -> Result<(), OperationError> {

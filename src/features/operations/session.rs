@@ -86,16 +86,32 @@ pub async fn sign_out_everywhere(cluster: &Cluster, id: &str, ip: IpAddr) -> Res
     let by = format!("{} (console session {id})", own.owner);
     let origin = Origin { actor: Some(Actor::Member(user)), ..Origin::new(by, ip.to_string()) };
     // This session goes last, so that the user can try again after a failure.
+    end_others(cluster, &view, own, &origin).await?;
+    end(cluster, id, &origin).await
+}
+
+/// Ends the other sessions of the user who has the session `own`.
+pub async fn end_others(
+    cluster: &Cluster,
+    view: &State,
+    own: &ConsoleSession,
+    origin: &Origin,
+) -> Result<(), WriteError> {
+    let ConsoleSessionKind::Member(_) = own.kind else { return Ok(()) };
     let others = view.console_sessions().filter(|other| other.kind == own.kind && other.id != own.id);
-    let ids: Vec<String> = others.chain([own]).map(|session| session.id.clone()).collect();
-    let cluster = cluster.acting_as(AuditAuthor::Session);
+    let ids: Vec<String> = others.map(|session| session.id.clone()).collect();
     for id in ids {
-        match cluster.submit(origin.clone().into(), Command::EndConsoleSession { id }).await {
-            Ok(_) | Err(WriteError::Refused(Refused::ConsoleSessionNotFound)) => {}
-            Err(error) => return Err(error),
-        }
+        end(cluster, &id, origin).await?;
     }
     Ok(())
+}
+
+async fn end(cluster: &Cluster, id: &str, origin: &Origin) -> Result<(), WriteError> {
+    let (cluster, command) = (cluster.acting_as(AuditAuthor::Session), Command::EndConsoleSession { id: id.into() });
+    match cluster.submit(origin.clone().into(), command).await {
+        Ok(_) | Err(WriteError::Refused(Refused::ConsoleSessionNotFound)) => Ok(()),
+        Err(error) => Err(error),
+    }
 }
 
 /// Starts a session for a user who logged in through the identity provider, and returns the value for [`COOKIE`].

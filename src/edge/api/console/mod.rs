@@ -18,6 +18,7 @@ use crate::rest::body::{OptionalBody, read_up_to};
 use crate::rest::json::Json;
 use crate::rest::operation::{Operation, Reach};
 use crate::rest::problem::ApiError;
+use crate::rest::query::Query;
 use crate::rest::request::{ReadState, peer_address};
 use crate::route::operation;
 use crate::{Options, types};
@@ -120,14 +121,25 @@ impl Describe for HeaderMap {
     fn describe(_: &mut Draft) {}
 }
 
+#[derive(Default, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+struct SignOutOptions {
+    /// If any application is published, also revokes the user's other sessions, which signs them out of all of them.
+    with_apps: bool,
+}
+
 async fn sign_out(
     State(options): State<Arc<Options>>,
     session: Option<Extension<CurrentSession>>,
+    Query(query): Query<SignOutOptions>,
     ctx: WriteContext,
     headers: HeaderMap,
 ) -> Result<Json<types::Empty>, OperationError> {
     let Some(Extension(CurrentSession(session))) = session else { return Err(no_session()) };
     let fallback = crate::auth::headers::outage_session(&options.outage_sessions, &headers, Time::cluster_now());
+    if query.with_apps {
+        sessions::sign_out_of_apps(&options, &ctx, &session).await?;
+    }
     sessions::sign_out(&options, ctx, &session, fallback.as_deref()).await?;
     Ok(Json(types::Empty {}))
 }

@@ -242,6 +242,23 @@ async fn members_see_only_their_own_applications_and_tokens() {
 }
 
 #[tokio::test]
+async fn signing_out_ends_the_sessions_that_applications_may_use() {
+    for (has_app, query, expected) in [(false, "?withApps=true", 200), (true, "", 200), (true, "?withApps=true", 401)] {
+        let (world, alice, bob) = World::with_web_server().await;
+        if has_app {
+            world.publish_app("wiki", &["bob"]).await;
+        }
+        let (api, console) = (world.network(), world.session_of(bob).await.unwrap());
+        let (other_tab, other_user) = (world.session_of(bob).await.unwrap(), world.session_of(alice).await.unwrap());
+        console.ok(&api, "DELETE", &format!("/console/session{query}"), Value::Null).await;
+        for (session, status) in [(console, 401), (other_tab, expected), (other_user, 200)] {
+            let response = session.call(&api, "GET", "/console/session", Value::Null).await;
+            assert_eq!(response.status, status, "{has_app} {query}");
+        }
+    }
+}
+
+#[tokio::test]
 async fn token_ends_when_the_admin_who_saw_it_is_demoted() {
     let (world, alice, bob) = World::with_web_server().await;
     world.publish_app("wiki", &["bob"]).await;

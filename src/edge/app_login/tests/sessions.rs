@@ -216,4 +216,9 @@ async fn sign_ins_are_limited_but_visitors_are_not() {
     }
     assert!(statuses[0] == 302 && statuses.contains(&429), "{statuses:?}");
     assert_eq!(world.get("wiki", &cookie).await.status(), 200);
+
+    // An error page would leave a valid code in the address bar.
+    let session = world.start_session(world.ann).await;
+    let (callback, _) = world.begin("wiki", "/", &session).await;
+    assert_eq!(world.send("wiki", &callback, &[]).await.location(), FAILED);
 }

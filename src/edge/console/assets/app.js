@@ -168,7 +168,7 @@ function leaveSession() {
 /** @param {Session} current */
 function renderShell(current) {
   renderSidebar(current, async () => {
-    await request("DELETE", "/console/session");
+    await request("DELETE", "/console/session?withApps=true");
     await signedOut("");
   });
   // Keep dialogs open when the session changes.
