@@ -1,6 +1,7 @@
 //! Tests for each command's output and requests.
 
 mod app_status;
+mod apps;
 mod cluster;
 mod debug_bundle;
 mod errors;

@@ -160,3 +160,30 @@ async fn service_is_routed_through_its_host() {
     assert!(open_to_ingress(host.current(&tailnet).await).is_empty());
     assert!(ingress.current(&tailnet).await.peers.is_empty());
 }
+
+#[tokio::test]
+async fn funnel_on_a_router_adds_no_port_or_route() {
+    let tailnet = tailnet().await;
+    let announced = ["10.0.0.0/24", "10.1.0.0/24", "0.0.0.0/0", "::/0"];
+    let hostinfo = json!({"Hostname": "web", "IngressEnabled": true, "RoutableIPs": announced});
+    let update = NodeUpdate { hostinfo: Some(Hostinfo::parse(&hostinfo.to_string()).unwrap()), ..tailnet.update(WEB) };
+    let text = json!({"nodeAttrs": [{"target": ["*"], "attr": ["funnel"]}]}).to_string();
+    for command in [
+        Command::EditFunnel { edit: FunnelEdit::Enable { by: "alice".into() } },
+        Command::PutPolicy { text, author: "test".into(), expected_version: None, restores: None },
+        Command::Report(vec![ClientReport::Update(update)]),
+        Command::SetApprovedRoutes { id: WEB, routes: announced.map(|route| route.parse().unwrap()).into() },
+    ] {
+        tailnet.write(command).await;
+    }
+    let _online = tailnet.join(WEB).await;
+    publish(&tailnet, &["10.0.0.5:80"]).await;
+    assert_eq!(routes(&fresh_view(&tailnet, INGRESS), WEB), ["10.0.0.5/32"]);
+
+    let mut map = fresh_view(&tailnet, WEB);
+    let rules = map.filters.get_mut("base").unwrap().as_array_mut().unwrap();
+    assert!(rules.iter().all(|rule| rule["SrcIPs"] != json!(["*"])), "{rules:?}");
+    let funnel = rules.iter().position(|rule| rule.to_string().contains("cap/ingress")).unwrap();
+    assert_eq!(rules.remove(funnel).get("DstPorts"), None);
+    assert_eq!(open_to_ingress(&map), ["10.0.0.5 80"]);
+}
