@@ -2,7 +2,7 @@
 
 use super::routers;
 use quorumscale_app_login::{Login, Options};
-use quorumscale_apps::{Entrance, Environment, MAX_STALENESS, Proxy};
+use quorumscale_apps::{ANONYMOUS_PER_MINUTE, Entrance, Environment, MAX_STALENESS, Proxy};
 use quorumscale_certificates::acme::AppCertificates;
 use quorumscale_cluster::Cluster;
 use quorumscale_config::{Config, LiveConfig, key};
@@ -21,6 +21,7 @@ pub fn start(config: &Config, cluster: &Cluster, outbound: &Outbound, stop: &Can
         limits: quorumscale_funnel::limits(config),
         idle_timeout: config.funnel.idle_timeout,
         max_staleness: MAX_STALENESS,
+        anonymous_per_minute: ANONYMOUS_PER_MINUTE,
     };
     let proxy = Proxy::start(env, stop);
     let access_log = proxy.access_log().clone();

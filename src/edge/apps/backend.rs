@@ -21,6 +21,7 @@ use std::time::{Duration, Instant};
 use tokio::sync::{OnceCell, OwnedSemaphorePermit, Semaphore};
 use tokio_rustls::TlsConnector;
 use tokio_util::sync::CancellationToken;
+use tokio_util::task::AbortOnDropHandle;
 
 /// Enough for the requests that one HTTP/2 connection can have open.
 const MAX_IDLE: usize = 128;
@@ -74,16 +75,22 @@ pub struct Backend {
     slots: Arc<Semaphore>,
 }
 
+/// Owns the socket. Left to itself, it would wait forever for a target that has stopped reading an upload.
+type Task = AbortOnDropHandle<Option<hyper::Result<()>>>;
+
 struct Idle {
     sender: SendRequest<RequestBody>,
+    task: Task,
     since: Instant,
     slot: OwnedSemaphorePermit,
 }
 
-/// An HTTP/1.1 connection to a target. Unless it is released, it closes after its request.
+/// An HTTP/1.1 connection to a target. Unless it is released, it closes when it is dropped.
 pub struct Connection {
     pub sender: SendRequest<RequestBody>,
     pub backend: Arc<Backend>,
+    pub is_reusable: bool,
+    task: Task,
     slot: Option<OwnedSemaphorePermit>,
 }
 
@@ -101,8 +108,8 @@ impl Backend {
         if idle[position].since.elapsed() >= max_idle {
             return None;
         }
-        let Idle { sender, slot, .. } = idle.remove(position);
-        Some(Connection { sender, backend: self.clone(), slot: Some(slot) })
+        let Idle { sender, task, slot, .. } = idle.remove(position);
+        Some(Connection { sender, backend: self.clone(), is_reusable: true, task, slot: Some(slot) })
     }
 
     pub fn close_unused(&self) {
@@ -118,11 +125,17 @@ impl Backend {
                 // If the target's host is down, requests would hang on these.
                 lock(&self.idle).clear();
             }
-            result.map(|sender| Connection { sender, backend: self.clone(), slot: None })
+            result.map(|(sender, task)| Connection {
+                sender,
+                backend: self.clone(),
+                is_reusable: true,
+                task,
+                slot: None,
+            })
         })
     }
 
-    async fn open(&self) -> Result<SendRequest<RequestBody>, TargetError> {
+    async fn open(&self) -> Result<(SendRequest<RequestBody>, Task), TargetError> {
         let mut stream = self.dial_any().await?;
         if let Some(options) = &self.endpoint.tls {
             stream = self.encrypt(stream, options).await.map_err(TargetError::Tls)?;
@@ -131,8 +144,9 @@ impl Backend {
         // Some devices only recognize header names in their usual spelling.
         builder.title_case_headers(true).max_buf_size(BUFFER);
         let (sender, connection) = builder.handshake(TokioIo::new(stream)).await.map_err(TargetError::Http)?;
-        boxed::spawn(self.retired.clone().run_until_cancelled_owned(connection.with_upgrades()));
-        Ok(sender)
+        // Each poll locks the token, so the connections don't share one.
+        let task = boxed::spawn(self.retired.child_token().run_until_cancelled_owned(connection.with_upgrades()));
+        Ok((sender, AbortOnDropHandle::new(task)))
     }
 
     /// Tries each address, because the application may listen on only one family.
@@ -161,15 +175,15 @@ impl Backend {
 }
 
 impl Connection {
-    /// Keeps the connection for another request, if there is room.
+    /// Keeps the connection for another request, if it is reusable and there is room.
     pub fn release(self) {
-        let Self { sender, backend, slot } = self;
+        let Self { sender, backend, is_reusable: true, task, slot } = self else { return };
         let Some(slot) = slot.or_else(|| backend.slots.clone().try_acquire_owned().ok()) else { return };
         let mut idle = lock(&backend.idle);
         if idle.len() == MAX_IDLE {
             idle.remove(0);
         }
-        idle.push(Idle { sender, since: Instant::now(), slot });
+        idle.push(Idle { sender, task, since: Instant::now(), slot });
     }
 }
 

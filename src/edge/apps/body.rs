@@ -2,13 +2,13 @@
 
 use crate::backend::Connection;
 use crate::leases::OpenRequest;
-use bytes::Bytes;
+use bytes::{Buf, Bytes};
 use hyper::body::{Body, Frame, Incoming, SizeHint};
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 
-type Polled = Poll<Option<hyper::Result<Frame<Bytes>>>>;
+type Polled<Data> = Poll<Option<hyper::Result<Frame<Data>>>>;
 
 /// A visitor's upload, which may outlast the response. The default is empty.
 #[derive(Default)]
@@ -18,7 +18,14 @@ pub struct ResponseBody(Origin);
 
 enum Origin {
     Proxy(Bytes),
-    Target { body: Incoming, connection: Option<Connection>, _request: Arc<OpenRequest> },
+    Target { body: Incoming, connection: Option<Connection>, request: Arc<OpenRequest> },
+}
+
+/// A part of a response, which keeps its request open until it is sent. HTTP/2 drops a body once its last part is
+/// queued, so a visitor who doesn't read could otherwise fill the queues of any number of requests.
+pub struct Chunk {
+    bytes: Bytes,
+    _request: Option<Arc<OpenRequest>>,
 }
 
 impl RequestBody {
@@ -31,7 +38,7 @@ impl Body for RequestBody {
     type Data = Bytes;
     type Error = hyper::Error;
 
-    fn poll_frame(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Polled {
+    fn poll_frame(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Polled<Bytes> {
         match &mut self.get_mut().0 {
             Some((body, _)) => Pin::new(body).poll_frame(cx),
             None => Poll::Ready(None),
@@ -52,20 +59,25 @@ impl ResponseBody {
         Self(Origin::Proxy(bytes))
     }
 
-    /// Wraps a target's body. Dropping it returns the connection to its pool, if one is given.
-    pub fn forwarded(body: Incoming, connection: Option<Connection>, request: Arc<OpenRequest>) -> Self {
-        Self(Origin::Target { body, connection, _request: request })
+    /// Wraps a target's body. Dropping it returns the connection to its pool.
+    pub fn forwarded(body: Incoming, connection: Connection, request: Arc<OpenRequest>) -> Self {
+        Self(Origin::Target { body, connection: Some(connection), request })
     }
 }
 
 impl Body for ResponseBody {
-    type Data = Bytes;
+    type Data = Chunk;
     type Error = hyper::Error;
 
-    fn poll_frame(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Polled {
+    fn poll_frame(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Polled<Chunk> {
         match &mut self.get_mut().0 {
-            Origin::Proxy(bytes) => Poll::Ready((!bytes.is_empty()).then(|| Ok(Frame::data(std::mem::take(bytes))))),
-            Origin::Target { body, .. } => Pin::new(body).poll_frame(cx),
+            Origin::Proxy(bytes) if bytes.is_empty() => Poll::Ready(None),
+            Origin::Proxy(bytes) => {
+                Poll::Ready(Some(Ok(Frame::data(Chunk { bytes: std::mem::take(bytes), _request: None }))))
+            }
+            Origin::Target { body, request, .. } => Pin::new(body)
+                .poll_frame(cx)
+                .map_ok(|frame| frame.map_data(|bytes| Chunk { bytes, _request: Some(Arc::clone(request)) })),
         }
     }
 
@@ -91,5 +103,19 @@ impl Drop for ResponseBody {
         {
             connection.release();
         }
+    }
+}
+
+impl Buf for Chunk {
+    fn remaining(&self) -> usize {
+        self.bytes.len()
+    }
+
+    fn chunk(&self) -> &[u8] {
+        &self.bytes
+    }
+
+    fn advance(&mut self, count: usize) {
+        self.bytes.advance(count);
     }
 }

@@ -62,6 +62,9 @@ impl Entrance {
 
     /// Serves a connection on the visitors' threads until it closes. Dropping the future closes it.
     pub fn serve(&self, arrival: Arrival) -> BoxFuture<'static, ()> {
+        if !self.shared.tolerates(arrival.source) {
+            return std::future::ready(()).boxed();
+        }
         let task = AbortOnDropHandle::new(runtime::handle().spawn_boxed(self.clone().run(arrival)));
         task.map(drop).boxed()
     }

@@ -41,10 +41,17 @@ type Failure = (TargetError, Option<Box<Request<RequestBody>>>);
 impl Exchange {
     pub async fn run(self, mut head: Parts, body: Incoming) -> Result<Response<ResponseBody>, Rejection> {
         let Self { gate, upstream, request, upgrade } = self;
-        let is_private = headers::authenticates_connection(&head.headers);
         let body = RequestBody::new(body, &request);
         set_framing(&mut head, &body);
-        let (mut response, connection) = send(&upstream, Request::from_parts(head, body)).await?;
+        // A target that ignores a body would read it as the next request, with any identity in its headers.
+        let has_doubtful_body = !body.is_end_stream() && (head.method.is_safe() || request.0.is_anonymous());
+        if has_doubtful_body {
+            head.headers.insert(header::CONNECTION, HeaderValue::from_static("close"));
+        }
+        // Some servers stop parsing HTTP after an upgrade that they decline.
+        let is_reusable = !has_doubtful_body && upgrade.is_none() && !headers::authenticates_connection(&head.headers);
+        let (mut response, mut connection) = send(&upstream, Request::from_parts(head, body)).await?;
+        connection.is_reusable = is_reusable;
         let is_upgraded = response.status() == StatusCode::SWITCHING_PROTOCOLS;
         let is_websocket = is_upgraded && headers::upgrades_to_websocket(response.headers());
         headers::clean_response(response.headers_mut());
@@ -52,13 +59,12 @@ impl Exchange {
         *response.version_mut() = Version::HTTP_11;
         if !is_upgraded {
             Outcome::Forwarded.record();
-            let connection = (!is_private).then_some(connection);
             return Ok(response.map(|body| ResponseBody::forwarded(body, connection, request)));
         }
         // Any other protocol would be a tunnel whose requests the gate doesn't see.
         let visitor = upgrade.filter(|_| is_websocket).ok_or(Rejection::Unreachable)?;
         Outcome::Forwarded.record();
-        websocket::spawn(visitor, hyper::upgrade::on(&mut response), request, connection.backend.retired.clone());
+        websocket::spawn(visitor, hyper::upgrade::on(&mut response), request, connection);
         response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("Upgrade"));
         response.headers_mut().insert(header::UPGRADE, HeaderValue::from_static("websocket"));
         Ok(response.map(|_| ResponseBody::own(Bytes::new())))

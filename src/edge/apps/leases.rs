@@ -41,11 +41,19 @@ pub struct Lease {
     /// Closes the visitor's connection.
     pub close: CancellationToken,
     open: AtomicUsize,
-    /// The number of open requests in each scope, and its limit.
-    quotas: Vec<(Arc<AtomicUsize>, usize)>,
+    /// The quota of the user or the address. If a proxy hides the address, it only counts this lease's requests.
+    own: Quota,
+    /// The quotas that other visitors use too.
+    shared: Vec<Quota>,
 }
 
-/// Counts a request until both of its bodies or its WebSocket are dropped.
+/// The number of open requests in a scope, and its limit.
+struct Quota {
+    open: Arc<AtomicUsize>,
+    limit: usize,
+}
+
+/// Counts a request until both of its bodies have been sent or dropped, or its WebSocket is closed.
 pub struct OpenRequest(pub Arc<Lease>);
 
 impl Leases {
@@ -55,18 +63,22 @@ impl Leases {
 
     pub fn create(&self, client: &Client, app: &Arc<App>, visitor: Option<Arc<dyn Visitor>>) -> Arc<Lease> {
         let mut scopes = vec![Scope::All, Scope::App(app.id)];
-        match &visitor {
-            Some(visitor) => scopes.push(Scope::User(visitor.user())),
+        let own = match &visitor {
+            Some(visitor) => Some(Scope::User(visitor.user())),
             None => {
                 scopes.extend([Scope::AllAnonymous, Scope::Anonymous(app.id)]);
-                scopes.extend(client.source.map(Scope::Source));
+                client.source.map(Scope::Source)
             }
-        }
+        };
         let mut registry = lock(&self.registry);
-        let quota = |scope: Scope| (Arc::clone(registry.counts.entry(scope).or_default()), self.limit(scope));
-        let quotas = scopes.into_iter().map(quota).collect();
+        let mut quota = |scope: Scope| Quota {
+            open: Arc::clone(registry.counts.entry(scope).or_default()),
+            limit: self.limit(scope),
+        };
+        let own = own.map_or_else(|| Quota { open: Arc::default(), limit: usize::MAX }, &mut quota);
+        let shared = scopes.into_iter().map(quota).collect();
         let (app, close) = (app.clone(), client.close.clone());
-        let lease = Arc::new(Lease { app, visitor, close, open: AtomicUsize::new(0), quotas });
+        let lease = Arc::new(Lease { app, visitor, close, open: AtomicUsize::new(0), own, shared });
         registry.leases.push(Arc::downgrade(&lease));
         lease
     }
@@ -84,21 +96,63 @@ impl Leases {
         }
     }
 
+    /// Counts a new request, or returns `None` if it would exceed a limit.
+    pub fn open_request(&self, lease: &Arc<Lease>) -> Option<Arc<OpenRequest>> {
+        lease.counters().for_each(|counter| _ = counter.fetch_add(1, Ordering::Relaxed));
+        let request = OpenRequest(lease.clone());
+        let fits = !lease.own.is_exceeded() && (!lease.shared.iter().any(Quota::is_exceeded) || self.make_room(lease));
+        fits.then(|| Arc::new(request))
+    }
+
+    /// Closes a connection of the busiest visitor, so that a few of them can't lock everyone else out. Returns false if
+    /// none is busier than the newcomer. An anonymous request never displaces a user's.
+    fn make_room(&self, newcomer: &Lease) -> bool {
+        let full: Vec<&Quota> = newcomer.shared.iter().filter(|quota| quota.is_exceeded()).collect();
+        let rivals = self.in_use().into_iter().filter(|lease| full.iter().all(|quota| lease.shares(quota)));
+        let (closing, open): (Vec<_>, Vec<_>) = rivals.partition(|lease| lease.close.is_cancelled());
+        let freed: usize = closing.iter().map(|lease| lease.open.load(Ordering::Relaxed)).sum();
+        if full.iter().all(|quota| quota.count().saturating_sub(freed) <= quota.limit) {
+            return true;
+        }
+        let candidates = open.iter().filter(|lease| lease.is_anonymous() || !newcomer.is_anonymous());
+        let busiest = candidates.max_by_key(|lease| lease.own.count());
+        let Some(victim) = busiest.filter(|lease| lease.own.count() > newcomer.own.count()) else { return false };
+        victim.close.cancel();
+        true
+    }
+
     /// Closes every connection that has an open request under an invalid lease.
     pub fn close_unless(&self, is_valid: impl Fn(&Lease) -> bool) {
         // The check may have to compile the policy, so it runs without the lock.
-        let leases: Vec<Arc<Lease>> = {
-            let mut registry = lock(&self.registry);
-            registry.leases.retain(|lease| lease.strong_count() > 0);
-            registry.counts.retain(|_, count| Arc::strong_count(count) > 1);
-            registry.leases.iter().filter_map(Weak::upgrade).collect()
-        };
-        for lease in leases {
-            if lease.open.load(Ordering::Relaxed) > 0 && !lease.close.is_cancelled() && !is_valid(&lease) {
+        for lease in self.in_use() {
+            if !lease.close.is_cancelled() && !is_valid(&lease) {
                 meters::revoked().increment(1);
                 lease.close.cancel();
             }
         }
+    }
+
+    /// Returns the leases that have an open request, and forgets those that were dropped.
+    fn in_use(&self) -> Vec<Arc<Lease>> {
+        let mut registry = lock(&self.registry);
+        registry.leases.retain(|lease| lease.strong_count() > 0);
+        registry.counts.retain(|_, count| Arc::strong_count(count) > 1);
+        registry
+            .leases
+            .iter()
+            .filter_map(Weak::upgrade)
+            .filter(|lease| lease.open.load(Ordering::Relaxed) > 0)
+            .collect()
+    }
+}
+
+impl Quota {
+    fn count(&self) -> usize {
+        self.open.load(Ordering::Relaxed)
+    }
+
+    fn is_exceeded(&self) -> bool {
+        self.count() > self.limit
     }
 }
 
@@ -111,15 +165,16 @@ impl Lease {
             }
     }
 
-    /// Counts a new request, or returns `None` if it would exceed a limit.
-    pub fn open_request(self: &Arc<Self>) -> Option<Arc<OpenRequest>> {
-        self.open.fetch_add(1, Ordering::Relaxed);
-        let mut fits = true;
-        for (count, limit) in &self.quotas {
-            fits &= count.fetch_add(1, Ordering::Relaxed) < *limit;
-        }
-        let request = OpenRequest(self.clone());
-        fits.then(|| Arc::new(request))
+    pub fn is_anonymous(&self) -> bool {
+        self.visitor.is_none()
+    }
+
+    fn shares(&self, quota: &Quota) -> bool {
+        self.shared.iter().any(|ours| Arc::ptr_eq(&ours.open, &quota.open))
+    }
+
+    fn counters(&self) -> impl Iterator<Item = &AtomicUsize> {
+        self.shared.iter().map(|quota| &*quota.open).chain([&*self.own.open, &self.open])
     }
 
     pub fn is_valid(&self, state: &State, now: Time) -> bool {
@@ -132,9 +187,6 @@ impl Lease {
 
 impl Drop for OpenRequest {
     fn drop(&mut self) {
-        self.0.open.fetch_sub(1, Ordering::Relaxed);
-        for (count, _) in &self.0.quotas {
-            count.fetch_sub(1, Ordering::Relaxed);
-        }
+        self.0.counters().for_each(|counter| _ = counter.fetch_sub(1, Ordering::Relaxed));
     }
 }

@@ -18,6 +18,9 @@
 //! its requests share, so a signed-in request updates a few atomic counters, and only takes a lock to borrow a
 //! connection and to read a clock.
 //!
+//! The limits on open requests bound the memory for bodies, so a request counts for as long as any of its data is
+//! buffered. A 429 saves little CPU time, so an address that keeps provoking rejections loses its connections.
+//!
 //! Losing access closes the visitor's whole connection. Resetting only the affected streams would depend on the visitor,
 //! because a body that is blocked by flow control is not polled.
 //!
@@ -56,10 +59,11 @@ pub use health::TargetHealth;
 use leases::Leases;
 use quorumscale_cluster::Cluster;
 use quorumscale_config::FunnelLimits;
-use quorumscale_limits::FailureLimiter;
+use quorumscale_limits::{FailureLimiter, SourceNetwork};
 use quorumscale_log_stream::AccessLog;
 use quorumscale_state::apps::{self, App};
 use quorumscale_util::supervisor::spawn_cancellable;
+use quorumscale_util::work::count_refusal;
 use rustls::server::ResolvesServerCert;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -74,8 +78,9 @@ const CONFIRMATIONS: u32 = 30;
 /// The time between checks of the open requests. A timer also catches expiries, and its cost doesn't grow with the
 /// write rate.
 const SWEEP_INTERVAL: Duration = Duration::from_millis(250);
-/// The limit for each address, on requests that are not forwarded for a user.
-const ANONYMOUS_REQUESTS_PER_MINUTE: u32 = 6000;
+/// The limit for each address, on requests that are not forwarded for a user. Its new connections and rejected requests
+/// have the same limit.
+pub const ANONYMOUS_PER_MINUTE: u32 = 6000;
 
 /// The parts of the replica that the proxy depends on.
 pub struct Environment {
@@ -86,6 +91,8 @@ pub struct Environment {
     pub idle_timeout: Duration,
     /// [`MAX_STALENESS`], except in tests.
     pub max_staleness: Duration,
+    /// [`ANONYMOUS_PER_MINUTE`], except in tests.
+    pub anonymous_per_minute: u32,
 }
 
 /// This replica's proxy. Clones refer to the same one.
@@ -97,6 +104,8 @@ struct Shared {
     upstreams: Upstreams,
     leases: Leases,
     anonymous_requests: FailureLimiter,
+    /// Counts TLS handshakes and rejected requests, which cost CPU time before any other limit applies.
+    overhead: FailureLimiter,
     access_log: AccessLog,
     stop: CancellationToken,
 }
@@ -107,7 +116,8 @@ impl Proxy {
         let proxy = Self(Arc::new(Shared {
             upstreams: Upstreams::new(env.cluster.clone(), env.dial.clone(), env.limits.total, stop.clone()),
             leases: Leases::new(env.limits),
-            anonymous_requests: FailureLimiter::new(ANONYMOUS_REQUESTS_PER_MINUTE),
+            anonymous_requests: FailureLimiter::new(env.anonymous_per_minute),
+            overhead: FailureLimiter::new(env.anonymous_per_minute),
             access_log: AccessLog::default(),
             stop: stop.clone(),
             env,
@@ -143,6 +153,15 @@ impl Proxy {
 }
 
 impl Shared {
+    /// Charges an address for a handshake or a rejection. Returns false if its connection must be closed instead.
+    fn tolerates(&self, source: Option<SourceNetwork>) -> bool {
+        let is_within_limit = source.is_none_or(|source| self.overhead.try_spend(source).is_ok());
+        if !is_within_limit {
+            count_refusal("application connections");
+        }
+        is_within_limit
+    }
+
     /// Closes the requests that have lost access, and keeps the targets and their health up to date.
     async fn sweep(self: Arc<Self>) {
         let cluster = &self.env.cluster;

@@ -9,16 +9,21 @@ pub fn handle() -> Handle {
         // `tailscaled` needs at least as much CPU time for the same traffic.
         let threads = std::thread::available_parallelism().map_or(1, |cores| cores.get().div_ceil(2));
         let mut builder = Builder::new_multi_thread();
-        builder.worker_threads(threads).thread_name("apps").on_thread_start(lower_priority).enable_all();
+        builder.worker_threads(threads).thread_name("apps").enable_all();
+        // Other systems would lower the priority of the whole process.
+        #[cfg(target_os = "linux")]
+        lower_priority(&mut builder);
         let runtime = builder.build();
         runtime.inspect_err(|error| tracing::warn!(%error, "cannot start separate threads for applications")).ok()
     });
     RUNTIME.as_ref().map_or_else(Handle::current, |runtime| runtime.handle().clone())
 }
 
-/// Gives Raft and the control plane about three times this thread's share of a busy core.
-fn lower_priority() {
-    // Other systems would lower the priority of the whole process.
-    #[cfg(target_os = "linux")]
-    let _ = rustix::process::nice(5);
+/// Gives Raft and the control plane about three times the share of a busy core that these threads get.
+#[cfg(target_os = "linux")]
+fn lower_priority(builder: &mut Builder) {
+    use rustix::process::{getpriority_process, setpriority_process};
+    // The value is absolute, because these threads start others, which inherit theirs.
+    let Ok(niceness) = getpriority_process(None) else { return };
+    builder.on_thread_start(move || _ = setpriority_process(None, niceness + 5));
 }

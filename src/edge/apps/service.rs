@@ -19,9 +19,9 @@ use quorumscale_log_stream::AccessEntry;
 use quorumscale_state::apps::{self, App};
 use quorumscale_state::{State, Time, UserId};
 use std::any::Any;
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::convert::Infallible;
-use std::future::ready;
+use std::future::{pending, ready};
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -49,6 +49,8 @@ pub struct ConnectionService {
     client: Client,
     address_header: HeaderValue,
     cache: RefCell<Cache>,
+    /// Set once the address has had too many rejections. Requests that were already received still arrive.
+    is_cut_off: Cell<bool>,
 }
 
 /// The results that the next request can probably reuse.
@@ -66,15 +68,24 @@ impl hyper::service::Service<Request<Incoming>> for ConnectionService {
     type Future = Responding;
 
     fn call(&self, request: Request<Incoming>) -> Responding {
+        if self.is_cut_off.get() {
+            return pending().boxed();
+        }
         let is_head = request.method() == Method::HEAD;
-        self.handle(request, is_head).unwrap_or_else(|rejection| ready(Ok(own(rejection.respond(), is_head))).boxed())
+        self.handle(request, is_head).unwrap_or_else(|rejection| {
+            if !self.shared.tolerates(self.client.source) {
+                self.is_cut_off.set(true);
+                self.client.close.cancel();
+            }
+            ready(Ok(own(rejection.respond(), is_head))).boxed()
+        })
     }
 }
 
 impl ConnectionService {
     pub fn new(shared: Arc<Shared>, gate: Arc<dyn Gate>, client: Client) -> Self {
         let address_header = HeaderValue::try_from(client.address.to_string()).expect("an address should be ASCII");
-        Self { shared, gate, client, address_header, cache: RefCell::default() }
+        Self { shared, gate, client, address_header, cache: RefCell::default(), is_cut_off: Cell::new(false) }
     }
 
     fn handle(&self, request: Request<Incoming>, is_head: bool) -> Result<Responding, Rejection> {
@@ -129,7 +140,8 @@ impl ConnectionService {
     fn open_request(&self, app: &Arc<App>, visitor: Option<Arc<dyn Visitor>>) -> Option<Arc<OpenRequest>> {
         let mut cache = self.cache.borrow_mut();
         cache.lease.take_if(|lease| !lease.covers(app, visitor.as_ref()));
-        cache.lease.get_or_insert_with(|| self.shared.leases.create(&self.client, app, visitor)).open_request()
+        let leases = &self.shared.leases;
+        leases.open_request(cache.lease.get_or_insert_with(|| leases.create(&self.client, app, visitor)))
     }
 
     /// Adds the proxy's headers to a request that the gate has admitted.

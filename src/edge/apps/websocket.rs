@@ -1,21 +1,24 @@
 //! Copies a WebSocket's bytes after the target has accepted it.
 
+use crate::backend::Connection;
 use crate::leases::OpenRequest;
 use hyper::upgrade::OnUpgrade;
 use hyper_util::rt::TokioIo;
 use quorumscale_util::boxed;
 use std::sync::Arc;
 use tokio::io::{AsyncWriteExt, copy, split};
-use tokio_util::sync::CancellationToken;
 
-/// Joins both sides until one closes, the visitor loses access, or the target is `retired`.
-pub fn spawn(visitor: OnUpgrade, target: OnUpgrade, request: Arc<OpenRequest>, retired: CancellationToken) {
+/// Joins both sides until one closes, the visitor loses access, or the target is retired.
+pub fn spawn(visitor: OnUpgrade, target: OnUpgrade, request: Arc<OpenRequest>, connection: Connection) {
+    let retired = connection.backend.retired.child_token();
     boxed::spawn(async move {
         tokio::select! {
             () = join(visitor, target) => {}
             () = request.0.close.cancelled() => {}
             () = retired.cancelled() => {}
         }
+        // The connection has to last until it has handed over its socket.
+        drop(connection);
     });
 }
 

@@ -1,4 +1,4 @@
-//! Ending access, limits and the access log.
+//! Ending access, and the access log.
 
 use super::*;
 use quorumscale_state::apps::AppEdit;
@@ -21,12 +21,12 @@ async fn websocket(fixture: &Fixture) -> TlsStream<TcpStream> {
 #[tokio::test]
 async fn revocation_closes_only_the_users_open_requests() {
     let fixture = Fixture::new().await;
-    let streams = [download(&fixture, "/stream").await, websocket(&fixture).await];
     let (mut client, mut idle) = (fixture.http2().await, fixture.http2().await);
+    body_of(idle.get("/").await).await;
+    let streams = [download(&fixture, "/stream").await, websocket(&fixture).await];
     let events = client.get("/stream").await;
     let mut anonymous = fixture.send(&WEBSOCKET.replace("/websocket", "/public/websocket")).await;
     read_until(&mut anonymous, "\r\n\r\n").await;
-    body_of(idle.get("/").await).await;
 
     fixture.ann.is_revoked.store(true, Ordering::Relaxed);
     for stream in streams {
@@ -75,27 +75,6 @@ async fn replica_without_a_quorum_stops_serving() {
     in_time(async {
         while !fixture.fetch(&head).await.starts_with("HTTP/1.1 200") {
             tokio::time::sleep(Duration::from_millis(100)).await;
-        }
-    })
-    .await;
-}
-
-#[tokio::test]
-async fn open_requests_are_limited_for_each_visitor() {
-    let fixture = Fixture::new().await;
-    let (mut client, mut open) = (fixture.http2().await, Vec::new());
-    for (path, limit) in [("/public/stream", 2), ("/stream", 4)] {
-        for _ in 0..limit {
-            let response = client.get(path).await;
-            assert_eq!(response.status(), 200, "{path}");
-            open.push(response);
-        }
-        assert_eq!(fixture.http2().await.get(path).await.status(), 429, "{path}");
-    }
-    open.pop();
-    in_time(async {
-        while client.get("/").await.status() != 200 {
-            tokio::time::sleep(Duration::from_millis(20)).await;
         }
     })
     .await;

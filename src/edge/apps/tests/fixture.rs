@@ -1,7 +1,9 @@
 //! A proxy with one application, and clients that reach it over TLS.
 
 use super::target::Targets;
-use crate::{Arrival, Entrance, Environment, Gate, MAX_STALENESS, Proxy, Verdict, Visit, Visitor};
+use crate::{
+    ANONYMOUS_PER_MINUTE, Arrival, Entrance, Environment, Gate, MAX_STALENESS, Proxy, Verdict, Visit, Visitor,
+};
 use bytes::Bytes;
 use http::request::Parts;
 use http::{HeaderMap, HeaderValue, Request, Response};
@@ -18,6 +20,7 @@ use quorumscale_state::{Allocation, Command, NodeId, Owner, Registration, Secret
 use quorumscale_tailcfg::{CapVer, Hostinfo, MachineKey, NodeKey};
 use quorumscale_util::tls::{self, TrustStore};
 use rustls::sign::CertifiedKey;
+use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -42,6 +45,8 @@ pub struct Fixture {
     pub ann: Arc<Ann>,
     /// The certificate of the application, which targets can use too.
     pub certificate: (Arc<ServedCertificate>, String),
+    /// The address of the next connection's visitor.
+    pub address: IpAddr,
     entrance: Entrance,
     _stop: DropGuard,
 }
@@ -95,13 +100,15 @@ impl Fixture {
             limits: LIMITS,
             idle_timeout: Duration::from_secs(600),
             max_staleness: MAX_STALENESS,
+            anonymous_per_minute: ANONYMOUS_PER_MINUTE,
         };
         change(&mut env);
         let (stop, certificate) = (CancellationToken::new(), certificate());
         let proxy = Proxy::start(env, &stop);
         let entrance = proxy.entrance(Arc::new(AnnsGate(ann.clone())), certificate.0.clone());
         cluster.linearizable().await.unwrap();
-        Self { cluster, proxy, targets, ann, certificate, entrance, _stop: stop.drop_guard() }
+        let address = IpAddr::from([192, 0, 2, 7]);
+        Self { cluster, proxy, targets, ann, certificate, address, entrance, _stop: stop.drop_guard() }
     }
 
     pub fn app(&self) -> Arc<App> {
@@ -116,21 +123,21 @@ impl Fixture {
     }
 
     /// Opens a connection that offers only this protocol.
-    async fn connect(&self, protocol: &str) -> TlsStream<TcpStream> {
+    pub async fn connect(&self, protocol: &str) -> io::Result<TlsStream<TcpStream>> {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let near = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
-        let (stream, address) = (listener.accept().await.unwrap().0, IpAddr::from([192, 0, 2, 7]));
+        let (stream, address) = (listener.accept().await.unwrap().0, self.address);
         near.set_nodelay(true).and(stream.set_nodelay(true)).unwrap();
         let source = Some(SourceNetwork::of(address));
         tokio::spawn(self.entrance.serve(Arrival { stream, hello: Vec::new(), app: self.app().id, address, source }));
         let mut config = TrustStore::only(&self.certificate.1).unwrap().client_config();
         config.alpn_protocols = vec![protocol.as_bytes().to_vec()];
-        TlsConnector::from(Arc::new(config)).connect(DOMAIN.try_into().unwrap(), near).await.unwrap()
+        TlsConnector::from(Arc::new(config)).connect(DOMAIN.try_into().unwrap(), near).await
     }
 
     /// Sends an HTTP/1.1 message, whose lines end with `\n`.
     pub async fn send(&self, message: &str) -> TlsStream<TcpStream> {
-        let mut stream = self.connect("http/1.1").await;
+        let mut stream = self.connect("http/1.1").await.unwrap();
         write(&mut stream, &message.replace('\n', "\r\n")).await;
         stream
     }
@@ -141,8 +148,14 @@ impl Fixture {
     }
 
     pub async fn http2(&self) -> Http2 {
-        let stream = TokioIo::new(self.connect("h2").await);
-        let (sender, connection) = http2::handshake(TokioExecutor::new(), stream).await.unwrap();
+        self.http2_with_window(1 << 20).await
+    }
+
+    /// Opens a connection that accepts this many unread bytes of each response.
+    pub async fn http2_with_window(&self, window: u32) -> Http2 {
+        let stream = TokioIo::new(self.connect("h2").await.unwrap());
+        let mut builder = http2::Builder::new(TokioExecutor::new());
+        let (sender, connection) = builder.initial_stream_window_size(window).handshake(stream).await.unwrap();
         tokio::spawn(connection);
         Http2(sender)
     }
@@ -151,6 +164,16 @@ impl Fixture {
 pub struct Http2(SendRequest<Full<Bytes>>);
 
 impl Http2 {
+    /// Repeats a request until it succeeds.
+    pub async fn until_served(&mut self, path: &str) {
+        in_time(async {
+            while self.get(path).await.status() != 200 {
+                tokio::time::sleep(Duration::from_millis(20)).await;
+            }
+        })
+        .await;
+    }
+
     pub async fn get(&mut self, path: &str) -> Response<Incoming> {
         self.send("GET", path, &[], Bytes::new()).await
     }

@@ -3,6 +3,7 @@
 mod access;
 mod failover;
 mod fixture;
+mod limits;
 mod requests;
 mod target;
 

@@ -97,10 +97,37 @@ async fn http2_requests_become_http1_on_shared_connections() {
 async fn connection_with_its_own_login_is_not_shared() {
     let fixture = Fixture::new().await;
     let mut client = fixture.http2().await;
-    let response = client.send("GET", "/", &[("authorization", "NTLM abcd")], Bytes::new()).await;
-    let private = number(&response, "serial");
-    body_of(response).await;
-    assert_ne!(number(&client.get("/").await, "serial"), private);
+    for login in ["NTLM abcd", "negotiate abcd", "Kerberos abcd"] {
+        let response = client.send("GET", "/", &[("authorization", login)], Bytes::new()).await;
+        let private = number(&response, "serial");
+        body_of(response).await;
+        assert_ne!(number(&client.get("/").await, "serial"), private, "{login}");
+    }
+}
+
+#[tokio::test]
+async fn body_that_a_target_may_ignore_cannot_become_a_request() {
+    let fixture = Fixture::new().await;
+    let body = "GET /admin HTTP/1.1\r\nRemote-User: admin\r\n\r\n";
+    for (method, path, is_last) in [("POST", "/public", true), ("GET", "/", true), ("POST", "/", false)] {
+        let head = format!("{method} {path} HTTP/1.1\r\nHost: {DOMAIN}\r\nContent-Length: {}\r\n", body.len());
+        let mut stream = fixture.connect("http/1.1").await.unwrap();
+        write(&mut stream, &format!("{head}Connection: close\r\n\r\n{body}")).await;
+        let response = rest(stream).await;
+        assert!(response.starts_with("HTTP/1.1 200"), "{response}");
+        let received = response.split_once("\r\n\r\n").unwrap().1;
+        assert_eq!(received.contains("\nconnection: close\n"), is_last, "{method} {path}: {received}");
+    }
+}
+
+#[tokio::test]
+async fn connection_is_not_shared_after_a_declined_upgrade() {
+    let fixture = Fixture::new().await;
+    let mut declined = fixture.send(&WEBSOCKET.replace("/websocket", "/missing")).await;
+    let head = read_until(&mut declined, "\r\n\r\n").await;
+    assert!(head.contains("serial: "), "{head}");
+    let next = number(&fixture.http2().await.get("/").await, "serial");
+    assert!(!head.contains(&format!("serial: {next}\r")), "{head}");
 }
 
 #[tokio::test]

@@ -107,6 +107,7 @@ impl Targets {
                 let response = response.status(101).header(header::CONNECTION, "upgrade");
                 response.header(header::UPGRADE, &path[1..]).body(text(String::new()))
             }
+            "/stall" => pending().await,
             "/missing" => response.status(404).body(text(String::new())),
             _ => {
                 let show = |value: &HeaderValue| value.to_str().unwrap().to_owned();
