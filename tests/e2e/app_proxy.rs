@@ -1,12 +1,16 @@
 //! The data path of applications: `curl` outside the tailnet reaches targets behind stock clients.
 
-use crate::support::apps::{AppsLan, PORT};
+use crate::support::apps::{AppsLan, PORT, domain};
 use crate::support::funnel::output_of;
 use crate::support::lan::{TIMEOUT, address_of, host_of};
-use crate::support::{Process, eventually};
-use std::time::Duration;
+use crate::support::{Process, Tailscaled, eventually};
+use serde_json::Value;
+use std::time::{Duration, Instant};
 
 const LARGE_MIB: u64 = 256;
+const FLOOD_SECONDS: &str = "20";
+/// The longest that a map or a relayed packet may take during a flood, including the commands that measure it.
+const UNDELAYED: Duration = Duration::from_secs(2);
 
 /// Returns the memory of a process in MiB, from a field of its status such as `VmRSS`.
 fn memory(process: u32, field: &str) -> u64 {
@@ -37,6 +41,11 @@ async fn application_survives_a_killed_target_and_replica() {
     assert_eq!(headers["x-forwarded-for"], "192.168.1.100");
     let version = output_of(net.curl(2, "wiki", &token, "/").args(["-o", "/dev/null", "-w", "%{http_version}"]));
     assert_eq!(version.as_deref(), Ok("2"));
+    net.sign_in("wiki");
+    eventually("every replica knows the session", TIMEOUT, || {
+        (1..=3).all(|id| net.page_with_cookie(id, "wiki").is_ok())
+    })
+    .await;
 
     primary.kill();
     assert_eq!(net.page(1, "wiki", &token, &[])["name"], "standby");
@@ -44,15 +53,25 @@ async fn application_survives_a_killed_target_and_replica() {
 
     let leader = net.lan.status(1)["leader"].as_u64().expect("a leader");
     let survivors: Vec<u64> = (1..=3).filter(|id| *id != leader).collect();
-    let mut streams = [net.events(survivors[0], "wiki", &token).await, net.events(survivors[1], "wiki", &token).await];
+    let mut streams = Vec::new();
+    for &replica in &survivors {
+        streams.extend([net.events(replica, "wiki", &token).await, net.websocket(replica, "wiki", &token).await]);
+    }
     net.lan.replica(leader).kill();
     assert_eq!(net.page(survivors[0], "wiki", &token, &[])["name"], "standby");
-    keeps_flowing(&streams[0]).await;
+    for &replica in &survivors {
+        assert_eq!(net.page_with_cookie(replica, "wiki").unwrap()["headers"]["remote-user"], "ann");
+    }
+    for stream in &streams {
+        keeps_flowing(stream).await;
+    }
 
     net.lan.cli(survivors[0], "apps update wiki --disallow ann@ --wait 0");
     let are_closed = || streams.iter_mut().all(|stream| stream.exit_status().is_some());
     eventually("the streams close on every replica", Duration::from_secs(1), are_closed).await;
     let refusal = output_of(&mut net.curl(survivors[1], "wiki", &token, "/")).unwrap_err();
+    assert!(refusal.contains("403"), "{refusal}");
+    let refusal = net.page_with_cookie(survivors[0], "wiki").unwrap_err();
     assert!(refusal.contains("403"), "{refusal}");
 }
 
@@ -119,4 +138,49 @@ async fn application_transfers_large_bodies_in_constant_memory() {
     }
     let growth = memory(replica, "VmHWM").saturating_sub(before);
     assert!(growth < LARGE_MIB / 8, "the replica grew by {growth} MiB");
+}
+
+#[tokio::test]
+#[ignore = "slow, and needs root"]
+async fn flood_on_an_application_delays_neither_maps_nor_relays() {
+    let mut net = AppsLan::start().await;
+    let _node = net.add_node(20, "web", &[]).await;
+    let _target = net.start_target(20, "web").await;
+    let token = net.publish("wiki", &format!("web:{PORT}")).await;
+    net.lan.cli(1, "apps update wiki --public-path /public --wait 0");
+    net.lan.add_host(21);
+    let mut runner = net.lan.command(21);
+    runner.env("TS_DEBUG_ALWAYS_USE_DERP", "1");
+    let relayed = Tailscaled::start_through(runner).await;
+    let key = net.lan.cli(1, "preauthkeys create --tags tag:web");
+    relayed.join(&net.lan.replica(1).url(), "relayed", &key, &[]);
+    let peer = String::from_utf8(relayed.tailscale(&["ip", "-4"]).stdout).unwrap();
+    let other = net.add_node(22, "name0x", &[]).await;
+    let ping = ["ping", "-c=1", "--until-direct=false", peer.trim()];
+    other.prints(&ping, "via DERP").await;
+
+    let domain = domain("wiki");
+    let mut floods =
+        [1, 2, 3].map(|id| net.start_script(host_of(id), "flood.mjs", &[&domain, "/public", FLOOD_SECONDS]));
+    let (mut round, mut slowest_map, mut slowest_ping) = (0, Duration::ZERO, Duration::ZERO);
+    while floods.iter_mut().any(|flood| flood.exit_status().is_none()) {
+        let (started, name) = (Instant::now(), format!("name{}x", round + 1));
+        net.lan.cli(1, &format!("nodes rename -i name{round}x {name}"));
+        relayed.prints(&["status"], &name).await;
+        slowest_map = slowest_map.max(started.elapsed());
+
+        let started = Instant::now();
+        other.prints(&ping, "via DERP").await;
+        slowest_ping = slowest_ping.max(started.elapsed());
+        assert_eq!(net.page(round % 3 + 1, "wiki", &token, &[])["name"], "web", "users should still be served");
+        round += 1;
+    }
+    for flood in &floods {
+        let statuses: Value = serde_json::from_str(&flood.output()).expect("the flood's report");
+        assert!(statuses["200"].is_u64() && statuses["429"].is_u64(), "the flood should reach the limits: {statuses}");
+    }
+    let report =
+        format!("in {round} rounds, the slowest map took {slowest_map:?}, and the slowest ping {slowest_ping:?}");
+    println!("{report}");
+    assert!(round >= 3 && slowest_map.max(slowest_ping) < UNDELAYED, "{report}");
 }

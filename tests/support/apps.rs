@@ -6,7 +6,7 @@ use super::funnel::ca::Ca;
 use super::funnel::{OUTSIDE, output_of};
 use super::lan::{Lan, TIMEOUT, address_of, host_of};
 use super::{Process, Tailscaled, eventually, program};
-use serde_json::Value;
+use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -73,11 +73,17 @@ impl AppsLan {
     /// Starts `target.mjs` on a host. Its page is a JSON object with this `name`, the request's `headers` and the number
     /// of bytes `received`.
     pub async fn start_target(&self, host: u64, name: &str) -> Process {
-        let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/support/apps/target.mjs");
-        let mut command = self.lan.command(host);
-        let target = Process::start(command.args(["node", script, name, &PORT.to_string()]), &self.new_log());
+        let target = self.start_script(host, "target.mjs", &[name, &PORT.to_string()]);
         eventually("the target listens", TIMEOUT, || target.output().contains("listening")).await;
         target
+    }
+
+    /// Starts one of the scripts in `tests/support/apps` on a host. It trusts the CA.
+    pub fn start_script(&self, host: u64, script: &str, arguments: &[&str]) -> Process {
+        let script = format!("{}/tests/support/apps/{script}", env!("CARGO_MANIFEST_DIR"));
+        let mut command = self.lan.command(host);
+        command.env("NODE_EXTRA_CA_CERTS", self.roots()).args(["node", script.as_str()]).args(arguments);
+        Process::start(&mut command, &self.new_log())
     }
 
     /// Publishes an application for Ann, and returns her token once every replica serves it.
@@ -100,8 +106,41 @@ impl AppsLan {
 
     /// Returns a `curl` command that requests a path through one replica.
     pub fn curl(&self, replica: u64, app: &str, token: &str, path: &str) -> Command {
+        let mut command = self.anonymous_curl(replica, app, path);
+        command.args(["--oauth2-bearer", token]);
+        command
+    }
+
+    /// Gives Ann a password, and signs her in to an application through replica 1 as a browser would.
+    pub fn sign_in(&self, app: &str) {
+        let link = self.lan.cli(1, "users invite ann");
+        let (_, key) = link.split_once("#invite=").expect("an invitation link");
+        let body = json!({"key": key, "password": "plinth gazebo walrus utopia"}).to_string();
+        let server = format!("http://{}:8080", address_of(host_of(1)));
+        let mut accept = self.outside();
+        accept.args(["curl", "-fsS", "--data", body.as_str(), "-H", "Content-Type: application/json", "-H"]);
+        accept.arg(format!("Origin: {server}")).arg("--cookie-jar").arg(self.cookies());
+        output_of(accept.arg(format!("{server}/api/v1/console/account/accept"))).expect("the invitation is accepted");
+
+        let mut open = self.anonymous_curl(1, app, "/");
+        open.args(["--location", "-H", "Accept: text/html", "--cookie"]).arg(self.cookies());
+        output_of(open.arg("--cookie-jar").arg(self.cookies())).expect("the sign-in succeeds");
+    }
+
+    /// Like [`Self::page`], with the cookie from [`Self::sign_in`]. It follows no redirect, so it cannot sign in again.
+    #[track_caller]
+    pub fn page_with_cookie(&self, replica: u64, app: &str) -> Result<Value, String> {
+        let page = output_of(self.anonymous_curl(replica, app, "/").arg("--cookie").arg(self.cookies()))?;
+        Ok(serde_json::from_str(&page).expect("JSON"))
+    }
+
+    fn cookies(&self) -> PathBuf {
+        self.dir().join("cookies")
+    }
+
+    fn anonymous_curl(&self, replica: u64, app: &str, path: &str) -> Command {
         let (mut command, domain) = (self.outside(), domain(app));
-        command.args(["curl", "-fsSN", "--max-time", "120", "--oauth2-bearer", token, "--resolve"]);
+        command.args(["curl", "-fsSN", "--max-time", "120", "--resolve"]);
         command.arg(format!("{domain}:443:{}", address_of(host_of(replica)))).arg(format!("https://{domain}{path}"));
         command
     }
@@ -115,10 +154,13 @@ impl AppsLan {
 
     /// Opens a stream of server-sent events. The process exits when the connection closes.
     pub async fn events(&self, replica: u64, app: &str, token: &str) -> Process {
-        let curl = Process::start(&mut self.curl(replica, app, token, "/events"), &self.new_log());
-        eventually("the stream starts or fails", TIMEOUT, || !curl.output().is_empty()).await;
-        assert!(curl.output().starts_with("data: tick"), "{}", curl.output());
-        curl
+        ticking(Process::start(&mut self.curl(replica, app, token, "/events"), &self.new_log())).await
+    }
+
+    /// Like [`Self::events`], for a WebSocket that echoes the client's ticks.
+    pub async fn websocket(&self, replica: u64, app: &str, token: &str) -> Process {
+        let (address, domain) = (address_of(host_of(replica)).to_string(), domain(app));
+        ticking(self.start_script(OUTSIDE, "websocket.mjs", &[&address, &domain, token])).await
     }
 
     pub fn dir(&self) -> &Path {
@@ -128,6 +170,13 @@ impl AppsLan {
     fn new_log(&self) -> PathBuf {
         self.dir().join(format!("process{}.log", rand::random::<u32>()))
     }
+}
+
+/// Waits until a client has received its first tick.
+async fn ticking(client: Process) -> Process {
+    eventually("the stream starts or fails", TIMEOUT, || !client.output().is_empty()).await;
+    assert!(client.output().starts_with("data: tick"), "{}", client.output());
+    client
 }
 
 /// Returns a command that runs its arguments on a host, with the test's name server.

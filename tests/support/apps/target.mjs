@@ -7,7 +7,7 @@ import { Readable } from "node:stream";
 const [name, port] = process.argv.slice(2);
 const MEBIBYTE = Buffer.alloc(1 << 20);
 
-createServer((request, response) => {
+const server = createServer((request, response) => {
   const [, page, count] = String(request.url).split("/");
   if (page === "events") {
     response.setHeader("content-type", "text/event-stream");
@@ -20,4 +20,9 @@ createServer((request, response) => {
     request.on("data", (chunk) => (received += chunk.length));
     request.on("end", () => response.end(JSON.stringify({ name, received, headers: request.headers })));
   }
-}).listen(Number(port), "0.0.0.0", () => console.log("listening"));
+});
+server.on("upgrade", (_, socket) => {
+  socket.write("HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n");
+  socket.on("error", () => {}).pipe(socket);
+});
+server.listen(Number(port), "0.0.0.0", () => console.log("listening"));
