@@ -2,6 +2,9 @@
 
 use super::{PAGE_TIMEOUT, RECORD_ERRORS, capture, inspect, open_page, signed_in, submit};
 use crate::support::{Chromium, Cluster};
+use serde_json::json;
+
+const PASSWORD: &str = "several unrelated words";
 
 async fn is_listed(browser: &Chromium) -> bool {
     open_page(browser, "#/services").await;
@@ -52,5 +55,76 @@ async fn admin_publishes_and_edits_an_application() {
     browser.choose("Actions for wiki", "Delete").await;
     browser.press("Delete").await;
     shows("No applications yet").await;
-    assert_eq!(browser.run("return errors").await, serde_json::json!([]));
+    assert_eq!(browser.run("return errors").await, json!([]));
+}
+
+/// Returns a cluster whose application `wiki` admits a user, and that user's phone after the first sign-in.
+async fn invited(name: &str, flags: &[&str]) -> (Cluster, Chromium) {
+    let cluster = Cluster::start(1).await;
+    let invitation = cluster.json(1, &[["users", "invite", name].as_slice(), flags].concat());
+    cluster.cli(1, "services create wiki --ports 80");
+    let options = "--domain wiki.example.invalid --target svc:wiki:80 --title <b>Wiki</b> --wait 0";
+    cluster.cli(1, &format!("apps create wiki {options} --allow {name}"));
+    let phone = Chromium::start().await;
+    phone.resize(390, 844).await;
+    phone.visit(invitation["url"].as_str().expect("a link")).await;
+    phone.press("Set a password").await;
+    phone.fill("#field-password", PASSWORD).await;
+    phone.fill("#field-repeated", PASSWORD).await;
+    phone.press("Save").await;
+    phone.shows("<b>Wiki</b>", PAGE_TIMEOUT).await;
+    (cluster, phone)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn member_sees_applications_and_manages_tokens() {
+    let (cluster, phone) = invited("bob", &[]).await;
+    phone.run(RECORD_ERRORS).await;
+    phone.shows("My machines", PAGE_TIMEOUT).await;
+    phone.until("document.querySelector('main a[href=\"https://wiki.example.invalid/\"]')", PAGE_TIMEOUT).await;
+
+    phone.press("Create a token").await;
+    phone.fill("#field-description", "backups").await;
+    phone.press("Create").await;
+    phone.shows("hskey-app-", PAGE_TIMEOUT).await;
+    phone.press("Done").await;
+    phone.shows("Application tokens", PAGE_TIMEOUT).await;
+    assert_eq!(cluster.json(1, &["apps", "tokens", "list"])[0]["description"], "backups");
+    inspect(&phone, "member-applications", "phone").await;
+
+    phone.press("Revoke").await;
+    phone.shows("Revoke backups?", PAGE_TIMEOUT).await;
+    phone.press("Revoke").await;
+    phone.hides("Application tokens", PAGE_TIMEOUT).await;
+    assert!(cluster.cli(1, "apps tokens list").contains("There are no tokens"));
+    assert_eq!(phone.run("return errors").await, json!([]));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn guest_has_only_applications_and_signs_in_with_a_password() {
+    let (cluster, phone) = invited("gail", &["--guest"]).await;
+    let pages = phone.run("return [...document.querySelectorAll('#menu a')].map((link) => link.hash)").await;
+    assert_eq!(pages, json!(["#/my-apps", "#/account"]));
+    assert_eq!(phone.run("return document.querySelector('.who small').textContent").await, "guest");
+    inspect(&phone, "guest-applications", "phone").await;
+
+    // An application sends a visitor without a session to this link.
+    phone.devtools("Network.clearBrowserCookies", json!({})).await;
+    let id = cluster.json(1, &["apps", "show", "wiki"])["id"].as_str().expect("an ID").to_owned();
+    let query = format!("app={id}&challenge={}&path=%2Fpage%3Fa%3D1&continued", "0".repeat(32));
+    let link = format!("{}/apps/signin?{query}", cluster.url(1));
+    phone.visit("about:blank").await;
+    phone.visit(&link).await;
+    phone.shows("to open the application", PAGE_TIMEOUT).await;
+    inspect(&phone, "application-sign-in", "phone").await;
+    // The next page would leave for the application's domain, which doesn't resolve.
+    let stay = "navigation.addEventListener('navigate', (event) => {
+        window.destination = event.destination.url; event.preventDefault() })";
+    phone.run(stay).await;
+    phone.fill("#field-name", "gail").await;
+    phone.fill("#field-password", PASSWORD).await;
+    phone.press("Sign in with a password").await;
+    phone.until("window.destination", PAGE_TIMEOUT).await;
+    assert_eq!(phone.run("return window.destination").await, link);
+    assert_eq!(phone.run("return (await (await fetch('/api/v1/account/apps')).json()).guest").await, true);
 }

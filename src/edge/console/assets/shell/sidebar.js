@@ -23,7 +23,7 @@ const pending = h("span", { class: "count" });
  * @param {() => unknown} signOut
  */
 export function renderSidebar(session, signOut) {
-  const role = session.isOutage ? "read-only" : roleName(session.role);
+  const role = session.isOutage ? "read-only" : session.isGuest ? "guest" : roleName(session.role);
   const routes = routesFor(session);
   const links = routes
     .filter(({ parent }) => !parent)
@@ -41,7 +41,8 @@ export function renderSidebar(session, signOut) {
     h("div", { class: "truncate", title: session.owner }, session.owner),
     h("small", {}, role, account),
   );
-  const scope = session.role === "member" ? "your machines, keys" : "machines, users, keys, settings";
+  const own = session.isGuest ? "pages" : "your machines, keys";
+  const scope = session.role === "member" ? own : "machines, users, keys, settings";
   show(
     sidebar,
     h("a", { class: "brand", href: "#/" }, "Quorumscale"),

@@ -101,6 +101,7 @@ export async function invitationPage(key, done) {
 /** Signs in, and returns to the server's page that sent the visitor of an application here. */
 export async function applicationPage() {
   const next = `/apps/signin?${query().toString()}&continued`;
+  document.title = "Sign in - Quorumscale";
   const panel = card(
     { class: "sign-in" },
     h("h1", {}, "Sign in"),
