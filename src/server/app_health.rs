@@ -1,14 +1,17 @@
-//! Reports an application that this replica cannot serve in `cluster status`.
+//! Reports this replica's health checks in `cluster status` and `apps status`.
 
 use quorumscale_apps::{Proxy, TargetHealth};
 use quorumscale_cluster::{Cluster, Concern};
 use quorumscale_state::{IngressHealth, State, apps};
+use std::sync::Arc;
 use std::time::Duration;
 
 const INTERVAL: Duration = Duration::from_secs(5);
 
 /// Runs until the future is dropped.
 pub async fn run(cluster: Cluster, proxy: Proxy) {
+    let proxy = Arc::new(proxy);
+    quorumscale_api::apps::status::serve_checks(&cluster, &proxy);
     loop {
         cluster.metronome().tick(INTERVAL).await;
         let view = cluster.view();

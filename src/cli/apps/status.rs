@@ -79,7 +79,9 @@ async fn follow(context: &mut Context<'_>, client: &Client, name: &str, wait: Du
         let status = read(client, name).await?;
         let states = Vec::from_iter(status.steps.iter().map(|step| (step.kind, step.state)));
         for (index, step) in status.steps.iter().enumerate() {
-            let is_new = shown.get(index) != states.get(index) && step.state != AppStepState::Blocked;
+            // A failure may pass within the grace period. One that lasts is part of the final status.
+            let is_progress = !matches!(step.state, AppStepState::Blocked | AppStepState::Failed);
+            let is_new = is_progress && shown.get(index) != states.get(index);
             if is_new && context.format == Format::Human {
                 let text = line(context, step);
                 context.eprintln(&text);

@@ -37,6 +37,12 @@ fn create_reports_each_step_once_until_ready() {
 }
 
 #[test]
+fn create_omits_a_failure_that_passes() {
+    let output = call(CREATE).at(&progressing(&[("failed", "failed"), ("ready", "done")]));
+    assert!(output.code == 0 && !output.err.contains("failed"), "{output:?}");
+}
+
+#[test]
 fn create_fails_with_the_fix() {
     let output = call(&format!("{CREATE} --wait 1ms")).at(&progressing(&[("failed", "failed"); 2]));
     assert!(output.out.starts_with("Application wiki created"), "{output:?}");

@@ -13,7 +13,6 @@ use quorumscale_admin::LocalSettings;
 use quorumscale_admin::auth::{Permission, Principal};
 use quorumscale_admin::diagnose::{Diagnosis, DiagnosisRequest, Reachability};
 use quorumscale_admin::error::OperationError;
-use quorumscale_apps::Proxy;
 use quorumscale_state::apps;
 use std::sync::Arc;
 
@@ -37,7 +36,6 @@ async fn diagnose(
     principal: Principal,
     ReadState(view): ReadState,
     local: Option<Extension<LocalSettings>>,
-    proxy: Option<Extension<Proxy>>,
     Body(request): Body<DiagnosisRequest>,
 ) -> Result<Json<Diagnosis>, OperationError> {
     let app = request.app().filter(|_| principal.has(Permission::ReadApps));
@@ -45,7 +43,7 @@ async fn diagnose(
     let diagnosis =
         quorumscale_admin::diagnose::run(&options, &principal, view.clone(), local.as_deref(), request).await?;
     Ok(Json(match app.filter(|_| diagnosis.verdict != Reachability::Blocked) {
-        Some(app) => diagnosis.with_delivery(status::delivery(&options, proxy.as_deref(), &view, &app).await),
+        Some(app) => diagnosis.with_delivery(status::delivery(&options, &view, &app).await),
         None => diagnosis,
     }))
 }

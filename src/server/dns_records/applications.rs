@@ -1,7 +1,7 @@
 //! Creates the address records of applications at the DNS provider, and keeps them equal to the healthy ingresses.
 //!
 //! Only a name without records is taken. An owner record marks it, so that records which an admin created are never
-//! changed or deleted.
+//! changed or deleted. The state lists the names that were taken, so that a later leader can finish a removal.
 
 use super::{GRACE, INTERVAL, PublishError, RETRY, changes};
 use quorumscale_cluster::{Cluster, Concern};
@@ -9,7 +9,9 @@ use quorumscale_config::{Config, LiveConfig};
 use quorumscale_dns::provider::{DnsProvider, ProviderError};
 use quorumscale_dns::public_name::{self, Entrances};
 use quorumscale_dns::server_name::ServerName;
-use quorumscale_state::{State, apps};
+use quorumscale_state::apps::records::{self, RecordsReport};
+use quorumscale_state::apps::{self, AppEdit};
+use quorumscale_state::{Command, State};
 use quorumscale_util::backoff::Backoff;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -19,8 +21,8 @@ use tokio::time::Instant;
 /// How often each name is read anyway. Providers limit requests, and there can be many applications.
 const REFRESH: Duration = Duration::from_secs(6 * 3600);
 const MAX_RETRY: Duration = Duration::from_secs(10 * 60);
-/// How long every replica remembers a deleted application, in case it becomes the leader before the records are gone.
-const REMEMBER: Duration = Duration::from_secs(24 * 3600);
+/// How long the provider may deny having a managed name's zone, before the zone counts as moved.
+const ZONE_GRACE: Duration = Duration::from_secs(24 * 3600);
 const SERVER_LOOKUP: Duration = Duration::from_secs(60);
 
 /// Runs until the future is dropped.
@@ -39,43 +41,54 @@ fn inputs(config: &Config) -> (Option<DnsProvider>, String) {
     (config.https.provider.clone().filter(|it| it.full_api().is_some()), config.server_url.host().to_owned())
 }
 
-/// The domain of a current or recently deleted application.
+/// The leader's schedule for the domain of a current or former application.
 struct Name {
-    last_used: Instant,
-    /// The addresses of the last attempt, which are none for a deleted application.
+    /// The addresses of the last attempt, which are none for a former application.
     attempted: Option<BTreeSet<IpAddr>>,
     next: Instant,
     backoff: Backoff,
-    problem: Option<String>,
+    zone_missing_since: Option<Instant>,
+}
+
+impl Default for Name {
+    fn default() -> Self {
+        Self { attempted: None, next: Instant::now(), backoff: Backoff::new(RETRY, REFRESH), zone_missing_since: None }
+    }
 }
 
 async fn maintain(cluster: &Cluster, provider: &DnsProvider, server: &str) {
     let (mut names, mut addresses) = (BTreeMap::<String, Name>::new(), Addresses::default());
     loop {
         cluster.metronome().tick(INTERVAL).await;
-        let (view, now) = (cluster.view(), Instant::now());
-        for app in apps::all(&view) {
-            let backoff = Backoff::new(RETRY, REFRESH);
-            let new = Name { last_used: now, attempted: None, next: now, backoff, problem: None };
-            names.entry(app.spec.domain.to_string()).or_insert(new).last_used = now;
-        }
-        names.retain(|_, name| name.last_used.elapsed() < REMEMBER);
-        if !names.is_empty() {
+        let view = cluster.view();
+        let current = apps::all(&view).map(|app| app.spec.domain.as_str());
+        let domains = BTreeSet::from_iter(current.chain(records::domains(&view)).map(String::from));
+        names.retain(|domain, _| leads(cluster) && domains.contains(domain));
+        if !domains.is_empty() {
             // Followers also check, so that a new leader knows which replicas have only just stopped.
             let entrances = addresses.observe(&view, server).await;
-            for (domain, name) in &mut names {
-                update(cluster, provider, &entrances, domain, name).await;
+            for domain in &domains {
+                if leads(cluster) {
+                    update(cluster, provider, &entrances, domain, names.entry(domain.clone()).or_default()).await;
+                }
             }
         }
-        cluster.report(Concern::AppRecords, names.values().find_map(|name| name.problem.clone()));
+        cluster.report(Concern::AppRecords, first_problem(&cluster.view()).filter(|_| leads(cluster)));
     }
 }
 
+fn leads(cluster: &Cluster) -> bool {
+    cluster.is_leader() && cluster.is_production()
+}
+
+fn first_problem(view: &State) -> Option<String> {
+    records::domains(view).find_map(|domain| {
+        let problem = records::get(view, domain)?.problem.as_ref()?;
+        Some(format!("cannot update the records of {domain}: {problem}"))
+    })
+}
+
 async fn update(cluster: &Cluster, provider: &DnsProvider, entrances: &Entrances, domain: &str, name: &mut Name) {
-    if !cluster.is_leader() || !cluster.is_production() {
-        (name.attempted, name.problem) = (None, None);
-        return;
-    }
     let is_used = apps::by_domain(&cluster.view(), domain).is_some();
     let wanted = if is_used { entrances.healthy.clone() } else { BTreeSet::new() };
     // Without a healthy ingress the records stay, because resolvers would cache their absence.
@@ -88,31 +101,52 @@ async fn update(cluster: &Cluster, provider: &DnsProvider, entrances: &Entrances
     // A new leader's view may lack an application that has just been restored.
     let confirmed = cluster.linearizable().await.ok().filter(|view| apps::by_domain(view, domain).is_some() == is_used);
     let Some(owner) = confirmed.and_then(|view| owner_record(&view)) else { return };
-    let result = match ServerName::find(provider, domain).await {
-        Ok(records) if is_used => publish(&records, owner, entrances).await,
-        Ok(records) => remove(&records, &owner).await.map(|()| Outcome::Done).map_err(PublishError::from),
-        // The admin maintains the records of other zones.
-        Err(error) if error.is_other_zone() => Ok(Outcome::Done),
+    let was_managed = records::is_managed(&cluster.view(), domain);
+    let found = ServerName::find(provider, domain).await;
+    let lacks_zone = found.as_ref().is_err_and(ProviderError::is_other_zone);
+    name.zone_missing_since = lacks_zone.then_some(name.zone_missing_since.unwrap_or_else(Instant::now));
+    // A revoked token looks like a missing zone, and must not turn failover off without notice.
+    let has_moved = name.zone_missing_since.is_some_and(|since| !was_managed || since.elapsed() > ZONE_GRACE);
+    let result = match found {
+        Ok(zone) if is_used => publish(cluster, domain, &zone, owner, entrances).await,
+        Ok(zone) => remove(&zone, &owner).await.map(|()| Outcome::Manual).map_err(PublishError::from),
+        Err(_) if has_moved => Ok(Outcome::Manual),
         Err(error) => Err(error.into()),
     };
-    let pause = match &result {
-        Ok(Outcome::Done) => REFRESH,
-        Ok(Outcome::Taken) => name.backoff.delay(),
-        Err(_) => name.backoff.delay().min(MAX_RETRY),
+    let (is_managed, pause) = match &result {
+        Ok(Outcome::Managed) => (true, REFRESH),
+        Ok(Outcome::Manual) => (false, REFRESH),
+        Ok(Outcome::Taken) => (false, name.backoff.delay()),
+        Ok(Outcome::Interrupted) => return,
+        Err(_) => (records::is_managed(&cluster.view(), domain), name.backoff.delay().min(MAX_RETRY)),
     };
-    if matches!(result, Ok(Outcome::Done)) {
+    if matches!(result, Ok(Outcome::Managed | Outcome::Manual)) {
         name.backoff.reset()
     } else {
         name.backoff.increase()
     }
-    (name.attempted, name.next) = (Some(wanted), Instant::now() + pause);
-    name.problem = result.err().map(|error| format!("cannot update the records of {domain}: {error}"));
+    let is_stored = report(cluster, domain, is_managed, result.err().map(|error| error.to_string())).await;
+    (name.attempted, name.next) = (Some(wanted), Instant::now() + if is_stored { pause } else { RETRY });
 }
 
 enum Outcome {
-    Done,
+    Managed,
+    /// The provider doesn't have the zone, or the application and its records are gone.
+    Manual,
     /// The name has other records, which the admin may be about to delete.
     Taken,
+    /// The cluster did not accept a write.
+    Interrupted,
+}
+
+/// Returns true if the state has the report.
+async fn report(cluster: &Cluster, domain: &str, is_managed: bool, problem: Option<String>) -> bool {
+    let report = RecordsReport { domain: domain.into(), is_managed, problem };
+    if !report.is_new(&cluster.view()) {
+        return true;
+    }
+    let written = cluster.write(Command::App(AppEdit::ReportRecords(report))).await;
+    written.inspect_err(|error| tracing::warn!(domain, %error, "failed to store the status of DNS records")).is_ok()
 }
 
 /// Names the cluster by its Noise key, so that a restored cluster continues to maintain the records.
@@ -120,25 +154,36 @@ fn owner_record(view: &State) -> Option<String> {
     Some(format!("quorumscale-app-{}", hex::encode(&view.server_keys()?.noise_public.0[..8])))
 }
 
-async fn publish(records: &ServerName, owner: String, entrances: &Entrances) -> Result<Outcome, PublishError> {
-    let (owners, current) = (records.owners().await?, records.addresses().await?);
+async fn publish(
+    cluster: &Cluster,
+    domain: &str,
+    zone: &ServerName,
+    owner: String,
+    entrances: &Entrances,
+) -> Result<Outcome, PublishError> {
+    let (owners, current) = (zone.owners().await?, zone.addresses().await?);
     if !owners.contains(&owner) {
-        if !owners.is_empty() || !current.is_empty() || records.is_alias().await? {
+        if !owners.is_empty() || !current.is_empty() || zone.is_alias().await? {
             return Ok(Outcome::Taken);
         }
-        records.set_owner(owner).await?;
+        // The name is stored first, so that no record can be left behind without a trace.
+        let is_listed = records::is_managed(&cluster.view(), domain);
+        if !is_listed && !report(cluster, domain, true, None).await {
+            return Ok(Outcome::Interrupted);
+        }
+        zone.set_owner(owner).await?;
     }
     for (kind, values) in changes(&current, &Vec::from_iter(entrances.all.iter().copied()), &entrances.healthy)? {
-        records.set_addresses(kind, &values).await?;
+        zone.set_addresses(kind, &values).await?;
     }
-    Ok(Outcome::Done)
+    Ok(Outcome::Managed)
 }
 
-async fn remove(records: &ServerName, owner: &str) -> Result<(), ProviderError> {
-    if records.owners().await?.iter().any(|found| found == owner) {
-        records.set_addresses("A", &[]).await?;
-        records.set_addresses("AAAA", &[]).await?;
-        records.remove_owner().await?;
+async fn remove(zone: &ServerName, owner: &str) -> Result<(), ProviderError> {
+    if zone.owners().await?.iter().any(|found| found == owner) {
+        zone.set_addresses("A", &[]).await?;
+        zone.set_addresses("AAAA", &[]).await?;
+        zone.remove_owner().await?;
     }
     Ok(())
 }
@@ -165,5 +210,33 @@ impl Addresses {
         self.last_healthy.extend(current.healthy.iter().map(|address| (*address, Instant::now())));
         self.last_healthy.retain(|_, time| time.elapsed() < GRACE);
         Entrances { healthy: self.last_healthy.keys().copied().collect(), ..current }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use quorumscale_state::{Allocation, Settings};
+
+    #[tokio::test]
+    async fn former_domain_is_listed_until_its_records_are_gone() {
+        const DOMAIN: &str = "wiki.example.com";
+        let cluster = Cluster::in_memory(Settings {
+            prefix_v4: Some("100.64.0.0/10".parse().unwrap()),
+            prefix_v6: None,
+            allocation: Allocation::Sequential,
+            base_domain: String::new(),
+            node_expiry: Duration::ZERO,
+            ephemeral_timeout: Duration::ZERO,
+        });
+        assert!(report(&cluster, DOMAIN, true, Some("no response".into())).await);
+        assert!(records::is_managed(&cluster.view(), DOMAIN));
+        assert_eq!(
+            first_problem(&cluster.view()).unwrap(),
+            "cannot update the records of wiki.example.com: no response"
+        );
+
+        assert!(report(&cluster, DOMAIN, false, None).await);
+        assert_eq!(records::domains(&cluster.view()).count(), 0);
     }
 }

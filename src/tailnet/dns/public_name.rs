@@ -2,7 +2,7 @@
 
 use crate::lookup;
 use crate::provider::DnsProvider;
-use quorumscale_state::State;
+use quorumscale_state::{State, apps};
 use quorumscale_util::outbound::is_private;
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -19,6 +19,8 @@ pub struct Entrances {
     pub healthy: BTreeSet<IpAddr>,
     /// Every address that leads to a replica.
     pub all: BTreeSet<IpAddr>,
+    /// The addresses that only lead to replicas which cannot serve visitors.
+    pub down: BTreeSet<IpAddr>,
 }
 
 /// The reason that a name does not lead to the ingresses.
@@ -31,8 +33,15 @@ pub enum Misdirected {
 impl Entrances {
     /// `server` has the addresses of `server_url`.
     pub fn of(view: &State, server: &[IpAddr]) -> Self {
-        let reported = view.replicas().filter_map(|it| view.ingress_report(it.id)).flat_map(|it| &it.addresses);
-        Self::new(&Vec::from_iter(reported.copied()), &view.funnel_addresses(), server)
+        let (mut reported, mut healthy) = (Vec::<IpAddr>::new(), Vec::<IpAddr>::new());
+        for replica in view.replicas() {
+            let Some(report) = view.ingress_report(replica.id) else { continue };
+            reported.extend(&report.addresses);
+            if apps::is_served_by(view, replica.id) {
+                healthy.extend(&report.addresses);
+            }
+        }
+        Self::new(&reported, &healthy, server)
     }
 
     fn new(reported: &[IpAddr], healthy: &[IpAddr], server: &[IpAddr]) -> Self {
@@ -40,8 +49,9 @@ impl Entrances {
         // Behind NAT or a load balancer, a replica only knows its private address.
         let is_hidden = !healthy.is_empty() && !reported.iter().any(is_public) && server.iter().any(is_public);
         let needs_public = all.iter().any(is_public);
+        let down = reported.iter().filter(|ip| !healthy.contains(ip)).copied().collect();
         let candidates = if is_hidden { server } else { healthy };
-        Self { healthy: candidates.iter().filter(|ip| !needs_public || is_public(ip)).copied().collect(), all }
+        Self { healthy: candidates.iter().filter(|ip| !needs_public || is_public(ip)).copied().collect(), all, down }
     }
 
     /// Checks the addresses that a name resolves to.
@@ -114,6 +124,7 @@ mod tests {
     fn every_address_must_lead_to_a_replica() {
         let ours = entrances("203.0.113.1 203.0.113.2", "203.0.113.1", "203.0.113.9");
         assert_eq!(ours.check(&ips("203.0.113.2 203.0.113.9")), Ok(()));
+        assert_eq!(Vec::from_iter(ours.down.clone()), ips("203.0.113.2"));
         assert_eq!(ours.check(&[]), Err(Misdirected::Missing));
         let other = ips("198.51.100.7")[0];
         assert_eq!(ours.check(&ips("203.0.113.1 198.51.100.7")), Err(Misdirected::Elsewhere(other)));

@@ -1,5 +1,6 @@
 //! The responding replica's record of who opened an application.
 
+use crate::openapi::{Describe, Draft};
 use crate::rest::json::Json;
 use crate::rest::request::ReadState;
 use axum::Extension;
@@ -31,6 +32,10 @@ pub struct AppVisit {
     pub path: String,
     /// Whether the policy admitted the user.
     pub allowed: bool,
+}
+
+impl Describe for Option<Extension<Proxy>> {
+    fn describe(_: &mut Draft) {}
 }
 
 pub(crate) async fn list(

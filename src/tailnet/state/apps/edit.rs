@@ -1,5 +1,6 @@
 //! The commands that change applications, and the rules that follow other commands.
 
+use super::records::RecordsReport;
 use super::tokens::{self, NewToken};
 use super::{App, AppError, AppName, AppSpec, MAX_APPS, TargetHost, all, by_domain, by_name, exist, get};
 use crate::apply::{Edited, Transaction};
@@ -18,6 +19,7 @@ pub enum AppEdit {
     Delete(u64),
     CreateToken(NewToken),
     RevokeToken(String),
+    ReportRecords(RecordsReport),
 }
 
 /// Creates or replaces an application.
@@ -54,6 +56,10 @@ impl AppEdit {
             }
             Self::CreateToken(new) => tokens::create(txn, new),
             Self::RevokeToken(id) => tokens::revoke(txn, id),
+            Self::ReportRecords(report) => {
+                report.apply(txn);
+                Ok(Edited::UNAUDITED)
+            }
         }
     }
 }

@@ -8,11 +8,13 @@
 //! | `spec` | an application's options, and their limits |
 //! | `target` | resolves targets, and lists the ports that they open to the ingress |
 //! | `edit` | the commands, and the rules that follow other commands |
+//! | [`records`] | the DNS records that the leader manages |
 //! | [`tokens`] | the credentials of scripts and mobile apps |
 
 pub(crate) mod edit;
 mod error;
 mod name;
+pub mod records;
 mod spec;
 mod target;
 pub mod tokens;
@@ -23,7 +25,7 @@ pub use name::AppName;
 pub use spec::{AppSpec, TargetTls};
 pub use target::{Target, TargetHost, TargetProblem, open_ports, routes_through, target_nodes};
 
-use crate::{State, Time};
+use crate::{ReplicaId, State, Time};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
@@ -58,6 +60,12 @@ pub fn all(state: &State) -> impl Iterator<Item = &Arc<App>> {
 
 pub fn exist(state: &State) -> bool {
     !state.tables.apps.is_empty()
+}
+
+/// Returns true if a replica's ingress is healthy, and accepts visitors on port 443.
+pub fn is_served_by(state: &State, replica: ReplicaId) -> bool {
+    state.ingress_health(replica).is_healthy()
+        && state.ingress_report(replica).is_some_and(|it| it.ports.contains(&443))
 }
 
 pub fn get(state: &State, id: u64) -> Option<&Arc<App>> {

@@ -284,6 +284,7 @@ fn of_app(edit: &AppEdit, state: &State) -> Rules {
         AppEdit::Put(put) if put.replaces.is_none() => cluster(Deferrable),
         AppEdit::Put(_) => cluster(Revocation),
         AppEdit::Delete(_) => cluster(Revocation).removing(true),
+        AppEdit::ReportRecords(_) => cluster(Upkeep),
         AppEdit::CreateToken(token) => self_service(Deferrable, Members::Only(vec![token.user])),
         AppEdit::RevokeToken(id) => {
             let members = apps::tokens::get(state, id).map_or(Members::All, |token| Members::Only(vec![token.user]));

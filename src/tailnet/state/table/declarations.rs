@@ -30,7 +30,7 @@ use super::{
     WebhookQueues, Webhooks, Withdrawals,
 };
 use super::{AllowListTable, Confirmations, CopyStatusTable, GenerationTable, UpgradeTable};
-use super::{AppTokens, Apps, LoginNames, Managed, PolicyNames, SuppliedKeys};
+use super::{AppRecords, AppTokens, Apps, LoginNames, Managed, PolicyNames, SuppliedKeys};
 use crate::{
     ApiKeyId, AuditTarget as Target, AuthKeyId, ConsoleSessionKind, NodeId, Owner, UserId, apps, audit, funnel_domains,
     people, policy_names, setting_references, sharing, trash,
@@ -245,6 +245,7 @@ declare! {
     Apps: Counted, Local, audited(apps::edit::audit_target, |_, it| audit::fields::app(it)), [
         on_merge(apps::edit::follow_merge),
     ];
+    AppRecords: Counted, Local, unaudited(), [];
     AppTokens: Counted, Local, audited(|_| Target::Tailnet, |_, it| audit::fields::app_token(it)), [
         names_user(Handled, |it| Some(&mut it.user)),
     ];

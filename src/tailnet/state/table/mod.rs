@@ -322,6 +322,7 @@ tables! {
     170 SuppliedKeys supplied_keys: ByKey<String, bool>, index::none, write_set::none;
     180 Apps apps: ByKey<u64, crate::apps::App>, index::none, write_set::funnel;
     181 AppTokens app_tokens: ByKey<String, crate::apps::tokens::AppToken>, index::none, write_set::none;
+    182 AppRecords app_records: ByKey<String, crate::apps::records::Records>, index::none, write_set::none;
 }
 
 pub(crate) fn row<T: Table>(key: impl Borrow<T::Key>, record: &T::Record) -> Row {

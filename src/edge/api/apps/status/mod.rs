@@ -1,32 +1,32 @@
 //! Whether visitors can open an application, and what is missing. The CLI and the console only display the result.
 
 mod steps;
+mod targets;
+
+pub use targets::serve_checks;
 
 use crate::Options;
-use crate::openapi::{Describe, Draft};
 use crate::rest::body::OptionalBody;
 use crate::rest::json::Json;
 use crate::rest::request::ReadState;
 use crate::types::Empty;
-use axum::Extension;
 use axum::extract::{Path, State};
 use quorumscale_admin::apps::{self, certificates};
 use quorumscale_admin::diagnose::FindingStatus;
 use quorumscale_admin::error::OperationError;
-use quorumscale_apps::{Proxy, TargetHealth};
-use quorumscale_cluster::WriteContext;
+use quorumscale_cluster::{Cluster, WriteContext};
 use quorumscale_config::Config;
 use quorumscale_dns::public_name::{self, Entrances};
 use quorumscale_state::State as View;
-use quorumscale_state::apps::App;
+use quorumscale_state::apps::{App, records};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 use std::time::Duration;
-use steps::Finding;
+use steps::{Finding, Upkeep};
 
-/// How long to wait for a new health check. The CLI waits five seconds for a response.
-const CHECK_TIMEOUT: Duration = Duration::from_secs(3);
+/// How long a provider's name servers may take to serve a new record.
+const PROPAGATION: Duration = Duration::from_secs(5 * 60);
 /// How long the ingresses may take to start for the first application.
 const STARTUP: Duration = Duration::from_secs(60);
 
@@ -56,7 +56,7 @@ pub struct AppStep {
     pub message: String,
 }
 
-/// The subject of a step. There is a `target` step for each target, as the responding replica sees it.
+/// The subject of a step. There is a `target` step for each target, with the results of all replicas that serve it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum AppStepKind {
@@ -78,43 +78,38 @@ pub enum AppStepState {
     Failed,
 }
 
-impl Describe for Option<Extension<Proxy>> {
-    fn describe(_: &mut Draft) {}
-}
-
 pub(crate) async fn show(
     State(options): State<Arc<Options>>,
-    proxy: Option<Extension<Proxy>>,
     ReadState(view): ReadState,
     Path(name): Path<String>,
 ) -> Result<Json<AppStatus>, OperationError> {
-    Ok(Json(check(&options, proxy.as_deref(), &view, apps::find(&view, &name)?).await))
+    Ok(Json(check(&options, &view, apps::find(&view, &name)?).await))
 }
 
 /// Returns the steps between a visitor and the targets, as the findings of a diagnosis.
-pub(crate) async fn delivery(
-    options: &Options,
-    proxy: Option<&Proxy>,
-    view: &View,
-    app: &Arc<App>,
-) -> Vec<(FindingStatus, String)> {
+pub(crate) async fn delivery(options: &Options, view: &View, app: &Arc<App>) -> Vec<(FindingStatus, String)> {
     let status = |state| match state {
         AppStepState::Done => FindingStatus::Passed,
         AppStepState::Warning => FindingStatus::Warning,
         AppStepState::Waiting | AppStepState::Blocked => FindingStatus::Unknown,
         AppStepState::Failed => FindingStatus::Failed,
     };
-    let steps = check(options, proxy, view, app).await.steps.into_iter();
+    let steps = check(options, view, app).await.steps.into_iter();
     steps.filter(|step| step.kind != AppStepKind::Access).map(|step| (status(step.state), step.message)).collect()
 }
 
-async fn check(options: &Options, proxy: Option<&Proxy>, view: &View, app: &Arc<App>) -> AppStatus {
+async fn check(options: &Options, view: &View, app: &Arc<App>) -> AppStatus {
     let config = options.settings.config(view);
     let id = certificates::id(&config, app);
     let has_certificate = view.issued_certificate(&id).is_some();
-    let (dns, targets) = tokio::join!(dns(&config, view, app, has_certificate), targets(options, proxy, view, app));
     let cluster = &options.cluster;
+    let (mut dns, targets) =
+        tokio::join!(dns(cluster, &config, view, app, has_certificate), targets::check(cluster, view, app));
     let ingress = steps::ingresses(view, cluster.now() < app.created + STARTUP);
+    // A replica's addresses are unknown until its ingress has started.
+    if ingress.0 == AppStepState::Waiting && dns.0 == AppStepState::Failed {
+        dns = (AppStepState::Blocked, "Is checked once the ingresses have started.".into());
+    }
     let is_reachable = ingress.0 != AppStepState::Failed && dns.0 != AppStepState::Failed;
     let certificate = steps::certificate(view, &id, is_reachable, cluster.is_production(), cluster.now());
     let findings = [(AppStepKind::Ingress, ingress), (AppStepKind::Dns, dns), (AppStepKind::Certificate, certificate)]
@@ -145,7 +140,7 @@ fn overall(steps: &[AppStep]) -> AppState {
     }
 }
 
-async fn dns(config: &Config, view: &View, app: &App, has_certificate: bool) -> Finding {
+async fn dns(cluster: &Cluster, config: &Config, view: &View, app: &App, has_certificate: bool) -> Finding {
     let (domain, provider) = (app.spec.domain.as_str(), config.https.provider.as_ref());
     let (mut found, server) =
         tokio::join!(public_name::addresses(domain, provider), public_name::local_addresses(config.server_url.host()));
@@ -153,29 +148,12 @@ async fn dns(config: &Config, view: &View, app: &App, has_certificate: bool) -> 
     if found.is_empty() && has_certificate && provider.is_none() {
         found = public_name::local_addresses(domain).await;
     }
-    let creator = provider.filter(|provider| provider.full_api().is_some()).map(|provider| provider.name);
-    steps::dns(domain, &found, &Entrances::of(view, &server), creator)
-}
-
-async fn targets(options: &Options, proxy: Option<&Proxy>, view: &View, app: &Arc<App>) -> Vec<Finding> {
-    let replica = options.cluster.id();
-    let Some(proxy) = proxy.filter(|_| view.ingress_health(replica).is_healthy()) else {
-        let message = format!("The responding replica ({replica}) needs a ready ingress to check the targets.");
-        return vec![(AppStepState::Blocked, message)];
+    let creator = provider.filter(|provider| provider.full_api().is_some() && cluster.is_production());
+    let upkeep = match creator {
+        Some(creator) => Upkeep::of(creator.name, records::get(view, domain), cluster.now() - PROPAGATION),
+        None => Upkeep::Manual,
     };
-    let is_healthy = |health: &TargetHealth| matches!(health, TargetHealth::Healthy { .. });
-    let mut results = proxy.target_health(app);
-    // An admin who has just fixed a target is waiting for the result.
-    if (results.is_empty() || !results.iter().all(is_healthy))
-        && let Ok(new) = tokio::time::timeout(CHECK_TIMEOUT, proxy.check_targets(app)).await
-    {
-        results = new;
-    }
-    // The proxy may not have seen the application yet.
-    results.resize_with(app.spec.targets.len(), || TargetHealth::Unknown);
-    let has_alternative = results.iter().any(is_healthy);
-    let pairs = app.spec.targets.iter().zip(&results);
-    pairs.map(|(target, health)| steps::target(&target.label(view), health, has_alternative)).collect()
+    steps::dns(domain, &found, &Entrances::of(view, &server), upkeep)
 }
 
 fn access(options: &Options, view: &View, app: &App) -> Finding {
