@@ -170,7 +170,10 @@ impl Shared {
         loop {
             let (state, now) = (cluster.view(), cluster.now());
             self.leases.close_unless(|lease| lease.is_valid(&state, now));
-            self.upstreams.maintain();
+            // A witness has no ingress, so its checks would only report failures.
+            if !state.is_witness(cluster.id()) {
+                self.upstreams.maintain();
+            }
             let is_unused = !apps::exist(&state);
             drop(state);
             if is_unused {

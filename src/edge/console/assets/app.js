@@ -101,14 +101,19 @@ async function signInToApplication() {
   await applicationPage().catch((error) => fail(error, start));
 }
 
+/**
+ * Returns the parts of a session that decide which pages and actions it has.
+ * @param {Session | null} it
+ */
+const viewOf = (it) => JSON.stringify([it?.id, it?.role, it?.isGuest]);
+
 onCheck((now, before) => {
   if (!isSignedIn) return;
   if (now.state === "connected" && now.session && isIdle(now.session.id)) return void signOutIdle();
   updateBanner(now);
   setReadOnly(readOnlyReason(now));
   document.body.classList.toggle("stale", now.state !== "connected");
-  if (now.session && (now.session.id !== session?.id || now.session.role !== session.role))
-    void applySession(now.session);
+  if (now.session && viewOf(now.session) !== viewOf(session)) void applySession(now.session);
   else if (now.session && isWaiting) void open();
   else if (!now.session && (!banner.isConnected || (isWaiting && now.state !== before.state))) showOutage();
 });
@@ -127,7 +132,7 @@ async function signOutIdle() {
  * @param {Session} current
  */
 async function applySession(current) {
-  if (current.id === session?.id) notify(`Your role is now ${roleName(current.role)}.`);
+  if (current.id === session?.id) notify(`Your role is now ${current.isGuest ? "guest" : roleName(current.role)}.`);
   session = current;
   if (current.tailnetId) pinTailnet(current.tailnetId);
   showPending(0);
