@@ -1,8 +1,8 @@
 //! The acceptance test of applications, with Chromium, stock clients, PowerDNS, Pebble and Gitea. See `run-published`.
 
 use crate::console::open_page;
+use crate::support::apps::{AppsLan, replica_addresses};
 use crate::support::funnel::{OUTSIDE, output_of};
-use crate::support::internet::Internet;
 use crate::support::lan::{TIMEOUT, address_of, host_of};
 use crate::support::{Chromium, Process, eventually};
 use serde_json::{Value, json};
@@ -17,15 +17,14 @@ const PUBLISH_TIMEOUT: Duration = Duration::from_secs(180);
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "slow, and needs root and Gitea"]
 async fn admin_publishes_gitea_and_a_guest_arrives_as_themselves() {
-    let mut net = Internet::start(true).await;
-    let _nas = net.add_node(NAS, "nas").await;
+    let mut net = AppsLan::start_with_name(true).await;
+    let _nas = net.add_node(NAS, "nas", &[]).await;
     let _gitea = start_gitea(&net).await;
     let invitation = net.json(1, "users invite gail --guest --email gail@example.org");
 
     let admin = Chromium::start_through(|| net.command(OUTSIDE)).await;
     publish(&net, &admin).await;
-    eventually("every replica has a record", TIMEOUT, || net.records(DOMAIN, "A") == Internet::replica_addresses())
-        .await;
+    eventually("every replica has a record", TIMEOUT, || net.records(DOMAIN, "A") == replica_addresses()).await;
 
     let phone = Chromium::start_through(|| net.command(OUTSIDE)).await;
     phone.resize(390, 844).await;
@@ -47,7 +46,7 @@ async fn admin_publishes_gitea_and_a_guest_arrives_as_themselves() {
     phone.reload().await;
     arrives_as_gail(&phone).await;
     let dead = address_of(host_of(used)).to_string();
-    let survivors = Vec::from_iter(Internet::replica_addresses().into_iter().filter(|address| *address != dead));
+    let survivors = Vec::from_iter(replica_addresses().into_iter().filter(|address| *address != dead));
     eventually("the records follow the healthy replicas", PUBLISH_TIMEOUT, || net.records(DOMAIN, "A") == survivors)
         .await;
 
@@ -55,13 +54,54 @@ async fn admin_publishes_gitea_and_a_guest_arrives_as_themselves() {
     phone.until("await fetch('/api/v1/user').then(({status}) => status === 403, () => false)", TIMEOUT).await;
 
     net.lan.cli(other, "apps delete git --force");
-    let owner = format!("_quorumscale-owner.{DOMAIN}");
-    let is_gone = || net.records(DOMAIN, "A").is_empty() && net.records(&owner, "TXT").is_empty();
-    eventually("the records are deleted", TIMEOUT, is_gone).await;
+    records_disappear(&net, DOMAIN).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow, and needs root"]
+async fn status_and_records_survive_faults() {
+    let mut net = AppsLan::start_with_name(true).await;
+    let _nas = net.add_node(NAS, "nas", &[]).await;
+    let _target = net.start_target(NAS, "nas").await;
+    net.lan.cli(1, "apps create wiki --domain old.example.com --target nas:3000 --allow group:staff");
+
+    // A replica without an ingress reports the other replicas' results.
+    net.lan.stop(3).await;
+    net.lan.reconfigure(3, "tailscaled_path: ", "tailscaled_path: /missing/");
+    net.lan.start().await;
+    let is_ready = || {
+        let status = net.json(3, "apps status wiki");
+        let steps = status["steps"].as_array().expect("steps");
+        let has = |kind: &str, state: &str| steps.iter().any(|step| step["kind"] == kind && step["state"] == state);
+        status["state"] == "ready" && has("ingress", "warning") && has("target", "done")
+    };
+    eventually("replica 3 reports that the others serve the application", TIMEOUT, is_ready).await;
+
+    // The provider doesn't have this zone, so waiting would not help.
+    net.lan.cli(1, "apps create other --domain other.example.invalid --target nas:3000 --wait 0");
+    let needs_admin = || net.lan.cli(1, "apps status other").contains("Give it an address record");
+    eventually("the record is left to the admin", TIMEOUT, needs_admin).await;
+
+    // The provider stays unreachable until every replica has lost its memory of the former domain.
+    net.lan.shell(OUTSIDE, "iptables -w -A INPUT -p tcp --dport 8081 -j DROP");
+    net.lan.cli(1, &format!("apps update wiki --domain {DOMAIN} --wait 0"));
+    (1..=3).for_each(|id| net.lan.replica(id).kill());
+    assert!(!net.records("old.example.com", "A").is_empty());
+    net.lan.shell(OUTSIDE, "iptables -w -F");
+    net.lan.start().await;
+    records_disappear(&net, "old.example.com").await;
+    let has_records = || net.records(DOMAIN, "A") == replica_addresses()[..2];
+    eventually("the new domain leads to the ready replicas", PUBLISH_TIMEOUT, has_records).await;
+}
+
+async fn records_disappear(net: &AppsLan, domain: &str) {
+    let owner = format!("_quorumscale-owner.{domain}");
+    let are_gone = || net.records(domain, "A").is_empty() && net.records(&owner, "TXT").is_empty();
+    eventually("the records are deleted", TIMEOUT, are_gone).await;
 }
 
 /// Starts Gitea with the manual's recipe.
-async fn start_gitea(net: &Internet) -> Process {
+async fn start_gitea(net: &AppsLan) -> Process {
     let (_, rest) = include_str!("../../docs/guides/applications.md").split_once("### Gitea").expect("the recipe");
     let recipe = rest.split("```").nth(1).and_then(|block| block.strip_prefix("ini")).expect("a code block");
     let own = "RUN_USER = root\nI_AM_BEING_UNSAFE_RUNNING_AS_ROOT = true\n[database]\nDB_TYPE = sqlite3\n\
@@ -76,7 +116,7 @@ async fn start_gitea(net: &Internet) -> Process {
     gitea
 }
 
-async fn publish(net: &Internet, admin: &Chromium) {
+async fn publish(net: &AppsLan, admin: &Chromium) {
     admin.resize(1280, 800).await;
     admin.visit(net.lan.cli(1, "console --role admin --owner alice").lines().next().expect("a link")).await;
     admin.shows("Machines", TIMEOUT).await;
@@ -115,9 +155,9 @@ async fn arrives_as_gail(phone: &Chromium) {
 }
 
 /// Unlike the browser, `curl` and `git` verify the certificate.
-async fn scripts_use_a_token(net: &Internet) {
+async fn scripts_use_a_token(net: &AppsLan) {
     let api = format!("https://{DOMAIN}/api/v1/user");
-    let refusal = net.curl(&[&api]).expect_err("the API needs a login");
+    let refusal = net.fetch(&[&api]).expect_err("the API needs a login");
     assert!(refusal.contains("401"), "{refusal}");
 
     let token = net.json(1, "apps tokens create git --user gail");
@@ -127,8 +167,8 @@ async fn scripts_use_a_token(net: &Internet) {
     let repositories = format!("{api}/repos");
     let create = ["-H", &bearer, "-H", "Content-Type: application/json", "-d", body, &repositories];
     // The replica that gets the request may not have applied the token yet.
-    eventually("the token is accepted", TIMEOUT, || net.curl(&["-H", &bearer, &api]).is_ok()).await;
-    let created: Value = serde_json::from_str(&net.curl(&create).expect("a repository")).expect("valid JSON");
+    eventually("the token is accepted", TIMEOUT, || net.fetch(&["-H", &bearer, &api]).is_ok()).await;
+    let created: Value = serde_json::from_str(&net.fetch(&create).expect("a repository")).expect("valid JSON");
     assert_eq!(created["full_name"], "gail/notes");
 
     let mut git = net.command(OUTSIDE);

@@ -24,7 +24,6 @@ mod fleet;
 pub mod funnel;
 mod gated_proxy;
 mod http;
-pub mod internet;
 mod knot;
 pub mod lan;
 mod lock;

@@ -1,7 +1,7 @@
 //! Runs the commands in the guide to applications, without a DNS provider.
 
 use super::page::Page;
-use crate::support::internet::Internet;
+use crate::support::apps::{AppsLan, replica_addresses};
 use crate::support::lan::TIMEOUT;
 use crate::support::{Process, eventually};
 
@@ -10,8 +10,8 @@ const NAS: u64 = 20;
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "slow, and needs root"]
 async fn applications_guide() {
-    let mut net = Internet::start(false).await;
-    let _nas = net.add_node(NAS, "nas").await;
+    let mut net = AppsLan::start_with_name(false).await;
+    let _nas = net.add_node(NAS, "nas", &[]).await;
     let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/support/funnel/service.mjs");
     let service = Process::start(net.command(NAS).args(["node", script]), &net.lan.dir().join("service.log"));
     eventually("the service listens", TIMEOUT, || service.output().contains("listening")).await;
@@ -21,7 +21,7 @@ async fn applications_guide() {
     let printed = String::from_utf8_lossy(&late.stderr);
     assert!(!late.status.success() && printed.contains("late.example.com does not resolve"), "{printed}");
     assert!(!net.lan.cli(1, "cluster status").contains("no certificate"));
-    net.set_records("late.example.com", "A", &Internet::replica_addresses());
+    net.set_records("late.example.com", "A", &replica_addresses());
     eventually("the certificate is ordered", TIMEOUT, || net.json(2, "apps status late")["state"] == "ready").await;
 
     net.set_records("git.example.com", "CNAME", &["vpn.example.com.".into()]);
@@ -31,7 +31,7 @@ async fn applications_guide() {
     let printed = page.next().await;
     let token = printed.split_whitespace().find(|word| word.starts_with("hskey-app-")).expect("a token");
     let header = format!("Authorization: Bearer {token}");
-    let opens = || net.curl(&["-H", &header, "https://git.example.com/"]).is_ok_and(|body| body.starts_with("hello"));
+    let opens = || net.fetch(&["-H", &header, "https://git.example.com/"]).is_ok_and(|body| body.starts_with("hello"));
     eventually("the token opens the application", TIMEOUT, opens).await;
     page.finish().await;
     assert!(!opens());
