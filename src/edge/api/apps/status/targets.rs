@@ -1,6 +1,6 @@
 //! Collects the health of an application's targets from every replica that serves it.
 //!
-//! The responding replica's own result is not enough. It may be a witness, and another one may have no path to a target.
+//! The responding replica may be a witness, and another one may have no path to a target.
 
 use super::AppStepState::{Blocked, Done, Failed, Waiting, Warning};
 use super::steps::Finding;
