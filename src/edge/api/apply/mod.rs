@@ -35,7 +35,7 @@ use planner::Planner;
 use quorumscale_admin::auth::{Permission, Principal};
 use quorumscale_admin::error::OperationError;
 use quorumscale_admin::policy::workers::READS;
-use quorumscale_policy::Budget;
+use quorumscale_policy::{Budget, MAX_TEXT};
 use quorumscale_state::State as View;
 use schemars::JsonSchema;
 use serde::Deserialize;
@@ -63,7 +63,7 @@ struct PlanInput {
     /// The content of each file that a key with the suffix `_file` names, by the path in the document. List a
     /// `secret_output_file` only if it is empty, which requests a new secret.
     #[serde(default)]
-    #[schemars(extend("additionalProperties" = {"type": "string", "maxLength": quorumscale_policy::MAX_TEXT}))]
+    #[schemars(extend("additionalProperties" = {"type": "string", "maxLength": MAX_TEXT}))]
     files: BTreeMap<String, String>,
 }
 
@@ -81,6 +81,11 @@ async fn plan(
     Body(input): Body<PlanInput, MAX_POLICY_BODY>,
 ) -> Result<Json<ApplyPlan>, OperationError> {
     require_current_rules(&view)?;
+    if let Some((path, text)) = input.files.iter().find(|(_, text)| text.len() > MAX_TEXT) {
+        let size = text.len();
+        let reason = format!("the file {path:?} has {size} bytes, but the limit is {MAX_TEXT}: use a smaller one");
+        return Err(OperationError::invalid().at("body.files", reason, size.into()));
+    }
     let shared = options.clone();
     READS.run(&options, view, move |view, budget| make_plan(&shared, &principal, view, &input, budget)).await.map(Json)
 }
