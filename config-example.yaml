@@ -166,7 +166,7 @@ unix_socket: quorumscale-data/quorumscale.sock
   # the open file limit. At this limit and at the limit per node, a new connection is only accepted
   # if it can displace one from a busier address.
   #max_connections: 4096
-  # The maximum number of connections that this replica forwards to one node.
+  # The maximum number of connections that this replica forwards to one node or application.
   #max_connections_per_node: 1024
   # The maximum number of connections that this replica forwards from one IPv4 address or IPv6 /64.
   #max_connections_per_address: 128

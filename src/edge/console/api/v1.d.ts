@@ -148,6 +148,87 @@ export interface components {
     ApiKeysAnswer: {
       apiKeys: components["schemas"]["ListedApiKey"][];
     };
+    App: {
+      allow: string[];
+      contact: string;
+      createdAt: string;
+      domain: string;
+      healthPath: string;
+      hostHeader: string;
+      https: boolean;
+      id: string;
+      name: string;
+      publicPaths: string[];
+      targets: components["schemas"]["AppTarget"][];
+      title: string;
+      tlsCa: string;
+      tlsServerName: string;
+      tlsSkipVerify: boolean;
+      url: string;
+    };
+    AppResponse: {
+      app: components["schemas"]["App"];
+    };
+    AppResult: {
+      app: components["schemas"]["App"];
+      gains: string[];
+      grant: string;
+      losses: string[];
+      policyVersion: string;
+      warnings: string[];
+    };
+    AppState: "ready" | "waiting" | "failed";
+    AppStatus: {
+      state: components["schemas"]["AppState"];
+      steps: components["schemas"]["AppStep"][];
+      url: string;
+    };
+    AppStep: {
+      kind: components["schemas"]["AppStepKind"];
+      message: string;
+      state: components["schemas"]["AppStepState"];
+    };
+    AppStepKind: "ingress" | "dns" | "certificate" | "target" | "access";
+    AppStepState: "done" | "warning" | "waiting" | "blocked" | "failed";
+    AppTarget: {
+      addresses: string[];
+      problem: string | null;
+      target: string;
+    };
+    AppToken: {
+      app: string;
+      createdAt: string;
+      description: string;
+      expiresAt: string;
+      id: string;
+      user: string;
+      userId: string;
+    };
+    AppTokens: {
+      tokens: components["schemas"]["AppToken"][];
+    };
+    AppUser: {
+      email: string;
+      guest: boolean;
+      id: string;
+      name: string;
+      via: string[];
+    };
+    AppUsers: {
+      users: components["schemas"]["AppUser"][];
+    };
+    AppVisit: {
+      address: string;
+      allowed: boolean;
+      method: string;
+      path: string;
+      time: string;
+      user: string;
+      userId: string;
+    };
+    AppVisits: {
+      visits: components["schemas"]["AppVisit"][];
+    };
     ApplyAction: "create" | "update" | "replace" | "remove";
     ApplyPlan: {
       access: components["schemas"]["PolicyComparison"] | null;
@@ -184,6 +265,9 @@ export interface components {
       routes: string[];
     };
     ApproveServiceHostRequestBody: Record<string, never>;
+    Apps: {
+      apps: components["schemas"]["App"][];
+    };
     ArchiveStatus: {
       location: string;
       recoverable_time: string;
@@ -357,6 +441,7 @@ export interface components {
       cluster_id: string;
       failures_tolerated: number;
       generation?: number;
+      has_apps?: boolean;
       has_earlier_format: boolean;
       has_policy: boolean;
       has_quorum: boolean;
@@ -439,6 +524,30 @@ export interface components {
       role?: string | null;
       secret?: string | null;
     };
+    CreateAppRequestBody: {
+      allow?: string[] | null;
+      contact?: string | null;
+      disallow?: string[] | null;
+      domain?: string | null;
+      dryRun?: boolean | null;
+      healthPath?: string | null;
+      hostHeader?: string | null;
+      https?: boolean | null;
+      name?: string | null;
+      policyVersion?: string | number | null;
+      publicPaths?: string[] | null;
+      targets?: string[] | null;
+      title?: string | null;
+      tlsCa?: string | null;
+      tlsServerName?: string | null;
+      tlsSkipVerify?: boolean | null;
+    };
+    CreateAppTokenRequestBody: {
+      app: string;
+      description?: string | null;
+      expiration?: string | null;
+      user: string | number;
+    };
     CreateBackupRequestBody: {
       passphrase: string;
     };
@@ -449,6 +558,11 @@ export interface components {
     CreateInvitationRequestBody: {
       oneMore?: boolean | null;
       replaces?: string | number | null;
+    };
+    CreateOwnAppTokenRequestBody: {
+      app: string;
+      description?: string | null;
+      expiration?: string | null;
     };
     CreatePreAuthKeyRequestBody: {
       aclTags?: string[] | null;
@@ -940,6 +1054,7 @@ export interface components {
     };
     InviteUserRequestBody: {
       email?: string | null;
+      guest?: boolean | null;
       name: string;
       reset?: boolean | null;
       role?: string | null;
@@ -1154,6 +1269,10 @@ export interface components {
       relays: components["schemas"]["RelayRegion"][];
       settings: components["schemas"]["NetworkSetting"][];
     };
+    NewAppToken: {
+      secret: string;
+      token: components["schemas"]["AppToken"];
+    };
     NewInvitation: {
       expiration: string;
       id: string;
@@ -1294,6 +1413,7 @@ export interface components {
       createdAt: string;
       expiration: string;
       id: string;
+      isGuest?: boolean;
       isLink: boolean;
       isOutage?: boolean;
       owner: string;
@@ -1609,12 +1729,17 @@ export interface components {
     Requests: {
       "POST /access": components["schemas"]["GrantAccessRequestBody"];
       "POST /account/access": components["schemas"]["RequestAccessRequestBody"];
+      "POST /account/app-tokens": components["schemas"]["CreateOwnAppTokenRequestBody"];
       "POST /account/link": components["schemas"]["LinkAccountRequestBody"];
       "POST /account/methods": components["schemas"]["AddSignInMethodRequestBody"];
       "POST /apikey": components["schemas"]["CreateApiKeyRequestBody"];
       "POST /apikey/expire": components["schemas"]["ExpireApiKeyRequestBody"];
       "POST /apikey/revoke-chain": components["schemas"]["RevokeApiKeyChainRequestBody"];
+      "POST /app-tokens": components["schemas"]["CreateAppTokenRequestBody"];
       "POST /apply/plan": components["schemas"]["PlanTailnetFileRequestBody"];
+      "POST /apps": components["schemas"]["CreateAppRequestBody"];
+      "POST /apps/{name}": components["schemas"]["UpdateAppRequestBody"];
+      "POST /apps/{name}/retry-certificate": components["schemas"]["RetryAppCertificateRequestBody"];
       "POST /auth/approve": components["schemas"]["AuthApproveRequestBody"];
       "POST /auth/register": components["schemas"]["AuthRegisterRequestBody"];
       "POST /auth/reject": components["schemas"]["AuthRejectRequestBody"];
@@ -1696,6 +1821,7 @@ export interface components {
       "POST /user": components["schemas"]["CreateUserRequestBody"];
       "POST /user/move-provider": components["schemas"]["MoveProviderRequestBody"];
       "PUT /user/{id}/end-date": components["schemas"]["SetUserEndDateRequestBody"];
+      "POST /user/{id}/guest": components["schemas"]["SetUserGuestRequestBody"];
       "POST /user/{id}/merge": components["schemas"]["MergeUserRequestBody"];
       "POST /user/{id}/offboard": components["schemas"]["OffboardUserRequestBody"];
       "POST /wireguard": components["schemas"]["AddWireguardPeersRequestBody"];
@@ -1725,6 +1851,10 @@ export interface components {
       "GET /account/access": components["schemas"]["AccessRequests"];
       "POST /account/access": components["schemas"]["Empty"];
       "DELETE /account/access/{id}": components["schemas"]["Empty"];
+      "GET /account/app-tokens": components["schemas"]["AppTokens"];
+      "POST /account/app-tokens": components["schemas"]["NewAppToken"];
+      "DELETE /account/app-tokens/{prefix}": components["schemas"]["Empty"];
+      "GET /account/apps": components["schemas"]["UserApps"];
       "POST /account/link": components["schemas"]["Empty"];
       "GET /account/logins/{authId}": components["schemas"]["AuthStatus"];
       "POST /account/logins/{authId}/approve": components["schemas"]["Empty"];
@@ -1738,9 +1868,21 @@ export interface components {
       "POST /apikey/expire": components["schemas"]["Empty"];
       "POST /apikey/revoke-chain": components["schemas"]["Offboarded"];
       "DELETE /apikey/{prefix}": components["schemas"]["Empty"];
+      "GET /app-tokens": components["schemas"]["AppTokens"];
+      "POST /app-tokens": components["schemas"]["NewAppToken"];
+      "DELETE /app-tokens/{prefix}": components["schemas"]["Empty"];
       "GET /apply": components["schemas"]["TailnetFile"];
       "POST /apply/plan": components["schemas"]["ApplyPlan"];
       "GET /approvals": components["schemas"]["NodesAnswer"];
+      "GET /apps": components["schemas"]["Apps"];
+      "POST /apps": components["schemas"]["AppResult"];
+      "DELETE /apps/{name}": components["schemas"]["Empty"];
+      "GET /apps/{name}": components["schemas"]["AppResponse"];
+      "POST /apps/{name}": components["schemas"]["AppResult"];
+      "GET /apps/{name}/access": components["schemas"]["AppUsers"];
+      "POST /apps/{name}/retry-certificate": components["schemas"]["Empty"];
+      "GET /apps/{name}/status": components["schemas"]["AppStatus"];
+      "GET /apps/{name}/visits": components["schemas"]["AppVisits"];
       "GET /audit": components["schemas"]["AuditList"];
       "GET /auth": components["schemas"]["PendingAuthList"];
       "POST /auth/approve": components["schemas"]["Empty"];
@@ -1916,10 +2058,12 @@ export interface components {
       "POST /user/move-provider": components["schemas"]["MovePlan"];
       "GET /user/search": components["schemas"]["UserPage"];
       "DELETE /user/{id}": components["schemas"]["Empty"];
+      "GET /user/{id}/apps": components["schemas"]["UserApps"];
       "GET /user/{id}/assets": components["schemas"]["UserAssets"];
       "POST /user/{id}/disable": components["schemas"]["UserAnswer"];
       "POST /user/{id}/enable": components["schemas"]["UserAnswer"];
       "PUT /user/{id}/end-date": components["schemas"]["Empty"];
+      "POST /user/{id}/guest": components["schemas"]["Empty"];
       "POST /user/{id}/merge": components["schemas"]["Empty"];
       "POST /user/{id}/offboard": components["schemas"]["Offboarded"];
       "POST /user/{oldId}/rename/{newName}": components["schemas"]["UserAnswer"];
@@ -1930,6 +2074,7 @@ export interface components {
     RestoreTrashRequestBody: {
       targets: string[];
     };
+    RetryAppCertificateRequestBody: Record<string, never>;
     RevokeApiKeyChainRequestBody: {
       id?: string | number | null;
       prefix?: string | null;
@@ -2086,6 +2231,9 @@ export interface components {
     };
     SetUserEndDateRequestBody: {
       end: string;
+    };
+    SetUserGuestRequestBody: {
+      guest: boolean;
     };
     SetUserRoleRequestBody: {
       role: string;
@@ -2292,6 +2440,24 @@ export interface components {
       name: string;
       nodes: string[];
     };
+    UpdateAppRequestBody: {
+      allow?: string[] | null;
+      contact?: string | null;
+      disallow?: string[] | null;
+      domain?: string | null;
+      dryRun?: boolean | null;
+      healthPath?: string | null;
+      hostHeader?: string | null;
+      https?: boolean | null;
+      name?: string | null;
+      policyVersion?: string | number | null;
+      publicPaths?: string[] | null;
+      targets?: string[] | null;
+      title?: string | null;
+      tlsCa?: string | null;
+      tlsServerName?: string | null;
+      tlsSkipVerify?: boolean | null;
+    };
     UpdateNodeClientRequestBody: {
       force?: boolean | null;
     };
@@ -2369,6 +2535,16 @@ export interface components {
       user: components["schemas"]["User"];
       warnings?: string[];
     };
+    UserApp: {
+      name: string;
+      title: string;
+      url: string;
+      via: string[];
+    };
+    UserApps: {
+      apps: components["schemas"]["UserApp"][];
+      guest: boolean;
+    };
     UserAsset: {
       id: string;
       name: string;
@@ -2390,6 +2566,7 @@ export interface components {
       emailState: string | null;
       emailedAt: string | null;
       expiresAt: string;
+      guest?: boolean;
       id: string;
       inviterId: string | null;
       isExistingUser: boolean;
@@ -2419,6 +2596,7 @@ export interface components {
       disabled: boolean;
       disabledByAdmin: boolean;
       groups: string[];
+      guest?: boolean;
       hasEditableRole: boolean;
       id: string;
       lapse: string | null;

@@ -33,7 +33,7 @@ export async function loadCluster() {
   applied = sequence;
   const [before, hadApps] = [currentTailnet(), hasApps()];
   setTailnet(tailnet);
-  setHasApps(Boolean(status.hasApps));
+  setHasApps(Boolean(status.has_apps));
   suspension.hidden = !tailnet?.isSuspended;
   if (JSON.stringify(before, SHOWN) !== JSON.stringify(tailnet, SHOWN) || hadApps !== hasApps())
     document.dispatchEvent(new CustomEvent("tailnet-changed"));
