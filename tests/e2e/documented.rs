@@ -515,6 +515,13 @@ async fn command_reference() {
     while page.peek().starts_with("quorumscale funnel enable") {
         page.skip_mention(&page.peek()).await;
     }
+    // This waits for a certificate, so the test of the applications guide runs it instead.
+    page.run_until("quorumscale apps create").await;
+    page.skip_mention("quorumscale apps create").await;
+    let publish = "apps create wiki --domain wiki.example.invalid --target gateway:80 --allow alice --wait 0";
+    cluster.cli(1, publish);
+    page.run_until("quorumscale apps tokens create").await;
+    cluster.cli(1, publish);
     page.run_until("quorumscale access list").await;
     cluster.set_policy(1, super::people::POLICY);
     page.fill("42", &super::people::Person::invite(&cluster, "erin").await.request_access(&cluster, "1h").await);

@@ -156,14 +156,15 @@ impl AppsLan {
         let link = self.lan.cli(1, "users invite ann");
         let (_, key) = link.split_once("#invite=").expect("an invitation link");
         let body = json!({"key": key, "password": "plinth gazebo walrus utopia"}).to_string();
-        let server = format!("http://{}:8080", address_of(host_of(1)));
+        // Passwords and sessions use the cluster's own certificate.
+        let server = format!("https://{}:8080", address_of(host_of(1)));
         let mut accept = self.command(OUTSIDE);
-        accept.args(["curl", "-fsS", "--data", body.as_str(), "-H", "Content-Type: application/json", "-H"]);
+        accept.args(["curl", "-fsSk", "--data", body.as_str(), "-H", "Content-Type: application/json", "-H"]);
         accept.arg(format!("Origin: {server}")).arg("--cookie-jar").arg(self.cookies());
         output_of(accept.arg(format!("{server}/api/v1/console/account/accept"))).expect("the invitation is accepted");
 
         let mut open = self.anonymous_curl(1, app, "/");
-        open.args(["--location", "-H", "Accept: text/html", "--cookie"]).arg(self.cookies());
+        open.args(["--location", "--insecure", "-H", "Accept: text/html", "--cookie"]).arg(self.cookies());
         output_of(open.arg("--cookie-jar").arg(self.cookies())).expect("the sign-in succeeds");
     }
 

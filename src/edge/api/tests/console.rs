@@ -11,7 +11,11 @@ use quorumscale_state::{ConsoleSession, Expiry, Origin, Role};
 use std::collections::BTreeSet;
 
 /// The operations that members may call, listed here so that none is added by accident.
-const OPEN: [&str; 39] = [
+const OPEN: [&str; 43] = [
+    "createOwnAppToken",
+    "listOwnAppTokens",
+    "listOwnApps",
+    "revokeOwnAppToken",
     "wakeNode",
     "addSignInMethod",
     "approveOwnLogin",
