@@ -70,7 +70,7 @@ start_publishing_replica() {
   printf '#!/bin/sh\nexec "%s" --socks5-server=127.0.0.1:1055 "$@"\n' "$programs/tailscaled" >"$work/ingress"
   chmod +x "$work/ingress"
   cat >"$(config 1)" <<END
-server_url: http://$app_host:8080
+server_url: http://127.0.0.1:8080
 listen_addr: 0.0.0.0:8080
 metrics_listen_addr: ""
 data_dir: data
@@ -101,7 +101,7 @@ END
   "$programs/tailscaled" --tun userspace-networking --no-logs-no-support --statedir "$cluster/web" \
     --socket "$cluster/web.sock" >"$cluster/web.log" 2>&1 &
   wait_until "tailscaled to start" test -S "$cluster/web.sock"
-  tailscale web up --login-server "http://$app_host:8080" --auth-key "$(cli preauthkeys create --tags tag:web)" --hostname web --timeout 30s
+  tailscale web up --login-server http://127.0.0.1:8080 --auth-key "$(cli preauthkeys create --tags tag:web)" --hostname web --timeout 30s
   cli apps create wiki --domain "$app_domain" --target web:3000 >"$work/log" 2>&1 || die "$(cat "$work/log")"
 }
 
