@@ -23,8 +23,11 @@ const EMAIL_INTERVAL: Duration = Duration::from_secs(5 * 60);
 const MAX_GRANT: Duration = Duration::from_secs(365 * 24 * 60 * 60);
 
 fn parse_duration(text: &str) -> Result<Duration, OperationError> {
-    duration::prometheus(text)
-        .map_err(|_| OperationError::bad_request(format!("{text:?} is not a duration such as 4h")))
+    match duration::prometheus(text) {
+        // The caller's error names the longest duration that it accepts.
+        Err(duration::DurationError::Range) => Ok(Duration::MAX),
+        parsed => parsed.map_err(|_| OperationError::bad_request(format!("{text:?} is not a duration such as 4h"))),
+    }
 }
 
 /// Makes users members of a group for a duration such as `7d`, without changing the policy.
