@@ -163,6 +163,7 @@ async fn flood_on_an_application_delays_neither_maps_nor_relays() {
     let mut floods =
         [1, 2, 3].map(|id| net.start_script(host_of(id), "flood.mjs", &[&domain, "/public", FLOOD_SECONDS]));
     let (mut round, mut slowest_map, mut slowest_ping) = (0, Duration::ZERO, Duration::ZERO);
+    let mut slowest_page = Duration::ZERO;
     while floods.iter_mut().any(|flood| flood.exit_status().is_none()) {
         let (started, name) = (Instant::now(), format!("name{}x", round + 1));
         net.lan.cli(1, &format!("nodes rename -i name{round}x {name}"));
@@ -172,7 +173,10 @@ async fn flood_on_an_application_delays_neither_maps_nor_relays() {
         let started = Instant::now();
         other.prints(&ping, "via DERP").await;
         slowest_ping = slowest_ping.max(started.elapsed());
+
+        let started = Instant::now();
         assert_eq!(net.page(round % 3 + 1, "wiki", &token, &[])["name"], "web", "users should still be served");
+        slowest_page = slowest_page.max(started.elapsed());
         round += 1;
     }
     for flood in &floods {
@@ -180,7 +184,7 @@ async fn flood_on_an_application_delays_neither_maps_nor_relays() {
         assert!(statuses["200"].is_u64() && statuses["429"].is_u64(), "the flood should reach the limits: {statuses}");
     }
     let report =
-        format!("in {round} rounds, the slowest map took {slowest_map:?}, and the slowest ping {slowest_ping:?}");
+        format!("the slowest of {round} rounds: map {slowest_map:?}, ping {slowest_ping:?}, page {slowest_page:?}");
     println!("{report}");
     assert!(round >= 3 && slowest_map.max(slowest_ping) < UNDELAYED, "{report}");
 }

@@ -72,7 +72,8 @@ async fn tailscaled_is_confined() {
     let niceness = |pid| rustix::process::getpriority_process(pid).unwrap();
     assert_eq!(niceness(Pid::from_raw(pid.cast_signed())), 19.min(niceness(None) + 5));
     let prefs = output_of(net.ingress_tailscale(3).args(["debug", "prefs"])).expect("the preferences");
-    for expected in [r#""ShieldsUp": true"#, r#""RouteAll": false"#, r#""ControlURL": "http://192.168.1."#] {
+    // It accepts routes, but its map only has those to the targets of applications.
+    for expected in [r#""ShieldsUp": true"#, r#""RouteAll": true"#, r#""ControlURL": "http://192.168.1."#] {
         assert!(prefs.contains(expected), "{prefs}");
     }
 
