@@ -50,7 +50,8 @@ impl Exchange {
         }
         // Some servers stop parsing HTTP after an upgrade that they decline.
         let is_reusable = !has_doubtful_body && upgrade.is_none() && !headers::authenticates_connection(&head.headers);
-        let (mut response, mut connection) = send(&upstream, Request::from_parts(head, body)).await?;
+        let (mut response, mut connection) =
+            send(&upstream, Request::from_parts(head, body), request.0.is_anonymous()).await?;
         connection.is_reusable = is_reusable;
         let is_upgraded = response.status() == StatusCode::SWITCHING_PROTOCOLS;
         let is_websocket = is_upgraded && headers::upgrades_to_websocket(response.headers());
@@ -82,11 +83,11 @@ fn set_framing(head: &mut Parts, body: &RequestBody) {
     }
 }
 
-async fn send(upstream: &Upstream, mut request: Request<RequestBody>) -> Result<Reply, Rejection> {
+async fn send(upstream: &Upstream, mut request: Request<RequestBody>, is_anonymous: bool) -> Result<Reply, Rejection> {
     let is_repeatable = request.method().is_safe() && request.body().is_end_stream();
     let mut tried = Tried::default();
     while let Some(backend) = upstream.choose(&mut tried) {
-        match (Attempt { upstream, backend, tried, is_repeatable }).run(request).await {
+        match (Attempt { upstream, backend, tried, is_repeatable, is_anonymous }).run(request).await {
             Ok(reply) => return Ok(reply),
             Err((error, unsent)) => {
                 tracing::debug!(app = upstream.app.name.label(), %error, "a request to a target failed");
@@ -105,6 +106,7 @@ struct Attempt<'a> {
     backend: &'a Arc<Backend>,
     tried: Tried,
     is_repeatable: bool,
+    is_anonymous: bool,
 }
 
 impl Attempt<'_> {
@@ -122,7 +124,22 @@ impl Attempt<'_> {
                 result => return result,
             }
         }
-        match self.backend.connect(if has_standby { FAILOVER_TIMEOUT } else { DIAL_TIMEOUT }).await {
+        let time_limit = if has_standby { FAILOVER_TIMEOUT } else { DIAL_TIMEOUT };
+        let mut turn = None;
+        if self.is_anonymous {
+            // A long queue says nothing about the target's health.
+            match tokio::time::timeout(time_limit, self.backend.anonymous_dials.acquire()).await {
+                Ok(permit) => turn = permit.ok(),
+                Err(_) => return Err((TargetError::DialTimeout, Some(Box::new(request)))),
+            }
+        }
+        // Another request may have released its connection in the meantime.
+        let connection = match turn.as_ref().and_then(|_| self.backend.reuse(max_idle.min(SURELY_OPEN))) {
+            Some(connection) => Ok(connection),
+            None => self.backend.connect(time_limit).await,
+        };
+        drop(turn);
+        match connection {
             Ok(connection) => self.exchange(connection, request).await,
             Err(error) => {
                 self.backend.health.record(self.upstream, Err(&error));
