@@ -30,6 +30,9 @@ const RESOURCES: [Resource; 5] = [
     Resource { name: "write-ahead log (MiB)", unit: MIB, allowance: 144 * MIB },
 ];
 
+/// The position of the file descriptors. They move between replicas with the clients, so only their sum shows a leak.
+const DESCRIPTORS: usize = 1;
+
 #[derive(Clone, Copy)]
 struct Sample {
     at: Duration,
@@ -94,21 +97,35 @@ impl Growth {
         let describe = |Trend { resource, replica, minima: [_, second, last], .. }: Trend| {
             let Resource { name, unit, allowance } = resource;
             (last > second + allowance)
-                .then(|| format!("replica {replica} leaks: {name} grew from {} to {}", second / unit, last / unit))
+                .then(|| format!("leak (replica: {replica}): {name} grew from {} to {}", second / unit, last / unit))
         };
         self.trends().into_iter().filter_map(describe).collect()
+    }
+
+    /// Adds up the samples that were taken at the same time.
+    fn sums(&self) -> Vec<Sample> {
+        let mut sums = BTreeMap::<Duration, Sample>::new();
+        for Sample { at, values } in self.samples.values().flatten() {
+            let sum = sums.entry(*at).or_insert(Sample { at: *at, values: [0; RESOURCES.len()] });
+            sum.values.iter_mut().zip(values).for_each(|(sum, value)| *sum += value);
+        }
+        sums.into_values().collect()
     }
 
     fn trends(&self) -> Vec<Trend> {
         let mut trends = Vec::new();
         for (index, resource) in RESOURCES.into_iter().enumerate() {
-            for (replica, samples) in self.samples.iter().filter(|(_, samples)| samples.len() >= MIN_SAMPLES) {
+            let series = match index {
+                DESCRIPTORS => vec![("all".to_owned(), self.sums())],
+                _ => self.samples.iter().map(|(id, samples)| (id.to_string(), samples.clone())).collect(),
+            };
+            for (replica, samples) in series.into_iter().filter(|(_, samples)| samples.len() >= MIN_SAMPLES) {
                 let thirds = [0, 1, 2].map(|n| &samples[n * samples.len() / 3..(n + 1) * samples.len() / 3]);
                 let minima = thirds.map(|third| third.iter().map(|sample| sample.values[index]).min().unwrap_or(0));
                 let hours = (thirds[2][0].at - thirds[1][0].at).as_secs_f64() / 3600.0;
                 trends.push(Trend {
                     resource,
-                    replica: *replica,
+                    replica,
                     minima,
                     peak: samples.iter().map(|sample| sample.values[index]).max().unwrap_or(0),
                     per_hour: (minima[2] as f64 - minima[1] as f64) / hours,
@@ -122,7 +139,7 @@ impl Growth {
 /// The use of one resource by one replica.
 struct Trend {
     resource: Resource,
-    replica: u64,
+    replica: String,
     minima: [u64; 3],
     peak: u64,
     per_hour: f64,
@@ -158,12 +175,14 @@ fn sizes(dir: &Path) -> (u64, u64) {
 
 /// Verifies that a leak is detected, and that a warm-up and peaks are not mistaken for one.
 pub fn self_test() {
-    let findings = |descriptors: &[u64]| {
+    let findings = |replicas: &[&[u64]]| {
         let sample = |(n, count): (u64, &u64)| Sample { at: Duration::from_secs(n), values: [0, *count, 0, 0, 0] };
-        let samples = BTreeMap::from([(1, (0..).zip(descriptors).map(sample).collect())]);
+        let samples = (1..).zip(replicas).map(|(id, counts)| (id, (0..).zip(*counts).map(sample).collect())).collect();
         Growth { samples, ..Growth::default() }.findings()
     };
-    assert_eq!(findings(&[50, 70, 90, 110, 130, 150]), ["replica 1 leaks: file descriptors grew from 90 to 130"]);
-    assert!(findings(&[10, 50, 90, 300, 95, 400]).is_empty());
-    assert!(findings(&[50, 50])[0].starts_with("inconclusive"));
+    let (rising, falling) = ([50, 70, 90, 110, 130, 150], [150, 130, 110, 90, 70, 50]);
+    assert_eq!(findings(&[&rising, &[50; 6]]), ["leak (replica: all): file descriptors grew from 140 to 180"]);
+    assert!(findings(&[&rising, &falling]).is_empty(), "clients that move are not a leak");
+    assert!(findings(&[&[10, 50, 90, 300, 95, 400]]).is_empty());
+    assert!(findings(&[&[50, 50]])[0].starts_with("inconclusive"));
 }
