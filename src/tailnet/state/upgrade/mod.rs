@@ -1,7 +1,7 @@
 //! The progress of `cluster upgrade start`.
 //!
 //! The record describes what each replica should do now, so any leader can continue an upgrade, and a replica that
-//! restarts finds its task again. The leader advances it with the steps that [`decide`] returns. The data format is
+//! restarts finds its task again. The leader advances it with the steps that [`decide()`] returns. The data format is
 //! held for as long as the upgrade is active, so that every replica can go back.
 //!
 //! Two releases read and write this record during each upgrade. It has no deadlines: the leader measures time with its
