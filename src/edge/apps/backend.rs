@@ -1,6 +1,7 @@
 //! Opens connections to one target, and keeps the idle ones.
 
 use crate::body::RequestBody;
+use crate::dial_queue::DialQueue;
 use crate::entrance::BUFFER;
 use crate::health::Health;
 use crate::lock;
@@ -25,8 +26,6 @@ use tokio_util::task::AbortOnDropHandle;
 
 /// Enough for the requests that one HTTP/2 connection can have open.
 const MAX_IDLE: usize = 128;
-/// Hundreds of simultaneous dials overwhelm `tailscaled`, and then users' dials and the health checks time out too.
-const MAX_ANONYMOUS_DIALS: usize = 4;
 const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Opens a TCP connection through the tailnet.
@@ -69,7 +68,7 @@ pub struct Backend {
     pub health: Health,
     /// Closes all connections once this is no longer a target.
     pub retired: CancellationToken,
-    pub anonymous_dials: Semaphore,
+    pub dials: DialQueue,
     dial: Dial,
     connector: OnceCell<TlsConnector>,
     /// Oldest first.
@@ -100,8 +99,8 @@ pub struct Connection {
 impl Backend {
     pub fn new(endpoint: Endpoint, dial: Dial, slots: Arc<Semaphore>, retired: CancellationToken) -> Self {
         let (connector, idle) = (OnceCell::new(), Mutex::default());
-        let anonymous_dials = Semaphore::new(MAX_ANONYMOUS_DIALS);
-        Self { endpoint, health: Health::default(), retired, anonymous_dials, dial, connector, idle, slots }
+        let dials = DialQueue::default();
+        Self { endpoint, health: Health::default(), retired, dials, dial, connector, idle, slots }
     }
 
     /// Takes the connection that was used last, if it has been idle for less than `max_idle`.

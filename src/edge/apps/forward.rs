@@ -12,6 +12,7 @@ use http::request::Parts;
 use http::{HeaderValue, Request, Response, StatusCode, Version, header};
 use hyper::body::{Body, Incoming};
 use hyper::upgrade::OnUpgrade;
+use quorumscale_state::UserId;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -44,14 +45,13 @@ impl Exchange {
         let body = RequestBody::new(body, &request);
         set_framing(&mut head, &body);
         // A target that ignores a body would read it as the next request, with any identity in its headers.
-        let has_doubtful_body = !body.is_end_stream() && (head.method.is_safe() || request.0.is_anonymous());
-        if has_doubtful_body {
+        let has_body = !body.is_end_stream();
+        if has_body {
             head.headers.insert(header::CONNECTION, HeaderValue::from_static("close"));
         }
         // Some servers stop parsing HTTP after an upgrade that they decline.
-        let is_reusable = !has_doubtful_body && upgrade.is_none() && !headers::authenticates_connection(&head.headers);
-        let (mut response, mut connection) =
-            send(&upstream, Request::from_parts(head, body), request.0.is_anonymous()).await?;
+        let is_reusable = !has_body && upgrade.is_none() && !headers::authenticates_connection(&head.headers);
+        let (mut response, mut connection) = send(&upstream, Request::from_parts(head, body), request.0.user()).await?;
         connection.is_reusable = is_reusable;
         let is_upgraded = response.status() == StatusCode::SWITCHING_PROTOCOLS;
         let is_websocket = is_upgraded && headers::upgrades_to_websocket(response.headers());
@@ -83,11 +83,15 @@ fn set_framing(head: &mut Parts, body: &RequestBody) {
     }
 }
 
-async fn send(upstream: &Upstream, mut request: Request<RequestBody>, is_anonymous: bool) -> Result<Reply, Rejection> {
+async fn send(
+    upstream: &Upstream,
+    mut request: Request<RequestBody>,
+    user: Option<UserId>,
+) -> Result<Reply, Rejection> {
     let is_repeatable = request.method().is_safe() && request.body().is_end_stream();
     let mut tried = Tried::default();
     while let Some(backend) = upstream.choose(&mut tried) {
-        match (Attempt { upstream, backend, tried, is_repeatable, is_anonymous }).run(request).await {
+        match (Attempt { upstream, backend, tried, is_repeatable, user }).run(request).await {
             Ok(reply) => return Ok(reply),
             Err((error, unsent)) => {
                 tracing::debug!(app = upstream.app.name.label(), %error, "a request to a target failed");
@@ -106,7 +110,7 @@ struct Attempt<'a> {
     backend: &'a Arc<Backend>,
     tried: Tried,
     is_repeatable: bool,
-    is_anonymous: bool,
+    user: Option<UserId>,
 }
 
 impl Attempt<'_> {
@@ -124,28 +128,27 @@ impl Attempt<'_> {
                 result => return result,
             }
         }
-        let time_limit = if has_standby { FAILOVER_TIMEOUT } else { DIAL_TIMEOUT };
-        let mut turn = None;
-        if self.is_anonymous {
-            // A long queue says nothing about the target's health.
-            match tokio::time::timeout(time_limit, self.backend.anonymous_dials.acquire()).await {
-                Ok(permit) => turn = permit.ok(),
-                Err(_) => return Err((TargetError::DialTimeout, Some(Box::new(request)))),
-            }
-        }
-        // Another request may have released its connection in the meantime.
-        let connection = match turn.as_ref().and_then(|_| self.backend.reuse(max_idle.min(SURELY_OPEN))) {
-            Some(connection) => Ok(connection),
-            None => self.backend.connect(time_limit).await,
-        };
-        drop(turn);
-        match connection {
+        match self.connect(max_idle.min(SURELY_OPEN)).await {
             Ok(connection) => self.exchange(connection, request).await,
-            Err(error) => {
-                self.backend.health.record(self.upstream, Err(&error));
-                Err((error, Some(Box::new(request))))
-            }
+            Err(error) => Err((error, Some(Box::new(request)))),
         }
+    }
+
+    /// Waits for a turn to dial, and returns a new connection, or one that was released in the meantime.
+    async fn connect(self, max_idle: Duration) -> Result<Connection, TargetError> {
+        // A long queue says nothing about the target's health.
+        let turn = tokio::time::timeout(DIAL_TIMEOUT, self.backend.dials.wait(self.user)).await;
+        let _turn = turn.map_err(|_| TargetError::DialTimeout)?;
+        let has_standby = self.upstream.has_standby(self.tried);
+        if has_standby && self.backend.health.is_failing() {
+            // The dials ahead of this one have failed.
+            return Err(TargetError::DialTimeout);
+        }
+        if let Some(connection) = self.backend.reuse(max_idle) {
+            return Ok(connection);
+        }
+        let result = self.backend.connect(if has_standby { FAILOVER_TIMEOUT } else { DIAL_TIMEOUT }).await;
+        result.inspect_err(|error| _ = self.backend.health.record(self.upstream, Err(error)))
     }
 
     async fn exchange(self, mut connection: Connection, request: Request<RequestBody>) -> Result<Reply, Failure> {

@@ -7,6 +7,7 @@ use crate::lock;
 use crate::upstream::Upstream;
 use http::{HeaderValue, Request, StatusCode, header};
 use quorumscale_util::boxed;
+use std::cmp::Reverse;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
@@ -14,6 +15,10 @@ use std::time::{Duration, Instant};
 const INTERVAL: Duration = Duration::from_secs(5);
 /// The minimum time between the checks that failing or slow requests ask for.
 const MIN_INTERVAL: Duration = Duration::from_secs(1);
+/// The number of sweeps over which the checks are spread. An interval has more, which leaves room for extra checks.
+const BATCHES: usize = 16;
+/// The number of checks that can always start together.
+pub const MIN_BATCH: usize = 16;
 const DIAL_TIMEOUT: Duration = Duration::from_secs(3);
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 /// The time for which connection attempts must time out before the requests that wait for the target fail.
@@ -93,22 +98,28 @@ impl Health {
         health
     }
 
-    /// Returns true if a check is due, which the caller must then run.
-    fn start_if_due(&self) -> bool {
-        let mut checks = lock(&self.checks);
+    /// Returns the time since a check became due, or `None` if none is due.
+    fn overdue(&self) -> Option<Duration> {
+        let checks = lock(&self.checks);
         let interval = if self.is_check_requested.load(Ordering::Relaxed) { MIN_INTERVAL } else { INTERVAL };
-        if checks.is_running || checks.last_start.is_some_and(|start| start.elapsed() < interval) {
-            return false;
-        }
+        let overdue = checks.last_start.map_or(Some(Duration::MAX), |start| start.elapsed().checked_sub(interval));
+        overdue.filter(|_| !checks.is_running)
+    }
+
+    fn record_start(&self) {
+        let mut checks = lock(&self.checks);
         checks.is_running = true;
         checks.last_start = Some(Instant::now());
         self.is_check_requested.store(false, Ordering::Relaxed);
-        true
     }
 }
 
-pub fn check_if_due(upstream: &Arc<Upstream>, backend: &Arc<Backend>) {
-    if backend.health.start_if_due() {
+/// Starts one batch of the checks that are due, most overdue first. All of them at once would overwhelm `tailscaled`.
+pub fn start_due_checks(targets: &[(&Arc<Upstream>, &Arc<Backend>)]) {
+    let mut due: Vec<_> = targets.iter().filter_map(|target| Some((target.1.health.overdue()?, *target))).collect();
+    due.sort_by_key(|(overdue, _)| Reverse(*overdue));
+    for (_, (upstream, backend)) in due.into_iter().take(targets.len().div_ceil(BATCHES).max(MIN_BATCH)) {
+        backend.health.record_start();
         let (upstream, backend) = (upstream.clone(), backend.clone());
         boxed::spawn(backend.retired.clone().run_until_cancelled_owned(async move {
             check(upstream, backend.clone()).await;

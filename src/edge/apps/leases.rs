@@ -165,7 +165,11 @@ impl Lease {
             }
     }
 
-    pub fn is_anonymous(&self) -> bool {
+    pub fn user(&self) -> Option<UserId> {
+        self.visitor.as_ref().map(|visitor| visitor.user())
+    }
+
+    fn is_anonymous(&self) -> bool {
         self.visitor.is_none()
     }
 

@@ -10,6 +10,7 @@
 //! | `leases` | Limits the open requests, and closes those that have lost access |
 //! | `forward`, `body`, `websocket` | Choose a target, retry, and stream in both directions |
 //! | `upstream`, `backend`, `health` | The targets, their idle connections and their health checks |
+//! | `dial_queue` | Limits the simultaneous dials to a target |
 //! | `runtime` | The threads that serve visitors |
 //!
 //! # Design
@@ -35,6 +36,7 @@
 
 mod backend;
 mod body;
+mod dial_queue;
 mod entrance;
 mod forward;
 mod gate;

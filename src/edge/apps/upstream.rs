@@ -55,15 +55,15 @@ impl Upstreams {
     /// Follows the state, starts the health checks that are due, and closes unused connections.
     pub fn maintain(&self) {
         self.update();
-        let mut failing = 0;
-        for upstream in self.current.load_full().values() {
+        let (current, mut targets) = (self.current.load_full(), Vec::new());
+        for upstream in current.values() {
             for backend in &upstream.backends {
                 backend.close_unused();
-                health::check_if_due(upstream, backend);
-                failing += usize::from(backend.health.is_failing());
+                targets.push((upstream, backend));
             }
         }
-        meters::set_failing_targets(failing);
+        health::start_due_checks(&targets);
+        meters::set_failing_targets(targets.iter().filter(|(_, backend)| backend.health.is_failing()).count());
     }
 
     /// Resolves all targets again, and closes the connections of those that have changed.

@@ -1,9 +1,18 @@
 //! What one visitor or one target can make the proxy hold or spend.
 
 use super::*;
+use crate::Dial;
+use crate::dial_queue::{DialQueue, MAX_ANONYMOUS_DIALS, MAX_DIALS, MAX_USER_DIALS};
+use crate::health::MIN_BATCH;
+use crate::upstream::Upstreams;
+use futures::FutureExt;
 use quorumscale_certificates::served_certificate;
-use quorumscale_state::apps::TargetTls;
+use quorumscale_state::apps::{AppEdit, AppSpec, PutApp, TargetTls};
+use quorumscale_state::{Command, UserId};
+use std::sync::Arc;
+use std::sync::atomic::AtomicUsize;
 use tokio::io::AsyncWriteExt;
+use tokio_util::sync::CancellationToken;
 
 #[tokio::test]
 async fn open_requests_are_limited_for_each_visitor() {
@@ -102,4 +111,58 @@ async fn target_that_stops_reading_does_not_keep_closed_uploads() {
     }
     fixture.ann.is_revoked.store(false, Ordering::Relaxed);
     client.until_served("/").await;
+}
+
+#[test]
+fn burst_of_dials_leaves_room_for_other_users() {
+    let queue = DialQueue::default();
+    let burst =
+        |user: Option<u64>| (0..100).filter_map(|_| queue.wait(user.map(UserId)).now_or_never()).collect::<Vec<_>>();
+    let mut turns = vec![burst(None), burst(Some(1)), burst(Some(2))];
+    assert_eq!(turns.iter().map(Vec::len).collect::<Vec<_>>(), [MAX_ANONYMOUS_DIALS, MAX_USER_DIALS, MAX_USER_DIALS]);
+    turns.extend((3..10).map(|user| burst(Some(user))));
+    assert_eq!(turns.iter().map(Vec::len).sum::<usize>(), MAX_DIALS);
+    drop(turns);
+    assert_eq!(burst(Some(1)).len(), MAX_USER_DIALS);
+}
+
+#[tokio::test]
+async fn queued_requests_fail_over_once_the_first_dials_time_out() {
+    let fixture = Fixture::with(|env| env.limits.per_address = 50).await;
+    fixture.targets.set_fault(PRIMARY, Some(target::Fault::Silent));
+    let mut requests = Vec::new();
+    for _ in 0..3 * MAX_USER_DIALS {
+        let mut client = fixture.http2().await;
+        requests.push(async move { number(&client.send("POST", "/", &[], Bytes::new()).await, "port") });
+    }
+    assert_eq!(futures::future::join_all(requests).await, [STANDBY; 3 * MAX_USER_DIALS]);
+}
+
+#[tokio::test]
+async fn health_checks_start_in_batches() {
+    let fixture = Fixture::new().await;
+    // Each application has two targets.
+    for index in 1..MIN_BATCH {
+        let spec = AppSpec { domain: format!("app{index}.example.com").parse().unwrap(), ..fixture.app().spec.clone() };
+        let put = PutApp { name: format!("app{index}").parse().unwrap(), spec, replaces: None, policy: None };
+        fixture.cluster.write(Command::App(AppEdit::Put(Box::new(put)))).await.unwrap();
+    }
+    let dials = Arc::new(AtomicUsize::new(0));
+    let (counter, inner) = (dials.clone(), fixture.targets.clone().dialer());
+    let dial: Dial = Arc::new(move |address| {
+        counter.fetch_add(1, Ordering::Relaxed);
+        inner(address)
+    });
+    let upstreams = Upstreams::new(fixture.cluster.clone(), dial, 1, CancellationToken::new());
+    for expected in [MIN_BATCH, 2 * MIN_BATCH] {
+        upstreams.maintain();
+        in_time(async {
+            while dials.load(Ordering::Relaxed) < expected {
+                tokio::task::yield_now().await;
+            }
+        })
+        .await;
+        tokio::time::sleep(Duration::from_millis(50)).await;
+        assert_eq!(dials.load(Ordering::Relaxed), expected);
+    }
 }

@@ -109,14 +109,14 @@ async fn connection_with_its_own_login_is_not_shared() {
 async fn body_that_a_target_may_ignore_cannot_become_a_request() {
     let fixture = Fixture::new().await;
     let body = "GET /admin HTTP/1.1\r\nRemote-User: admin\r\n\r\n";
-    for (method, path, is_last) in [("POST", "/public", true), ("GET", "/", true), ("POST", "/", false)] {
+    for (method, path) in [("POST", "/public"), ("GET", "/"), ("POST", "/"), ("PUT", "/"), ("DELETE", "/")] {
         let head = format!("{method} {path} HTTP/1.1\r\nHost: {DOMAIN}\r\nContent-Length: {}\r\n", body.len());
         let mut stream = fixture.connect("http/1.1").await.unwrap();
         write(&mut stream, &format!("{head}Connection: close\r\n\r\n{body}")).await;
         let response = rest(stream).await;
         assert!(response.starts_with("HTTP/1.1 200"), "{response}");
         let received = response.split_once("\r\n\r\n").unwrap().1;
-        assert_eq!(received.contains("\nconnection: close\n"), is_last, "{method} {path}: {received}");
+        assert!(received.contains("\nconnection: close\n"), "{method} {path}: {received}");
     }
 }
 
