@@ -6,7 +6,7 @@ use quorumscale_jwt::SigningKey;
 use quorumscale_operations::app_sign_in::url_at;
 use quorumscale_policy::PolicyView;
 use quorumscale_state::apps::App;
-use quorumscale_state::{State, Time, User, UserId, policy_names};
+use quorumscale_state::{State, Time, User, UserId};
 use quorumscale_util::sensitive::Sensitive;
 use serde_json::json;
 use std::time::Duration;
@@ -62,12 +62,11 @@ pub struct Profile {
 }
 
 impl Profile {
-    pub fn new(state: &State, policy: &PolicyView, app: &App, user: &User, login: String) -> Self {
-        let is_foreign = |label: &str| policy_names::foreign_names(state, user).any(|name| name == label);
+    pub fn new(state: &State, policy: &PolicyView, app: &App, user: &User, login: String, email: String) -> Self {
         Self {
             id: user.id,
             login,
-            email: if is_foreign(&user.email) { String::new() } else { user.email.clone() },
+            email,
             name: user.display_name.replace(char::is_control, " "),
             groups: groups(state, policy, app, user.id),
         }

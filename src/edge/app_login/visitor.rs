@@ -96,7 +96,8 @@ impl Login {
 
     fn profile(&self, state: &Arc<State>, app: &App, user: UserId) -> Option<Profile> {
         let user = state.user(user)?;
-        let login = self.names.of(state, &self.options.providers.get(), user);
-        Some(Profile::new(state, &self.options.policies.in_force(state), app, user, login))
+        let providers = self.options.providers.get();
+        let (login, email) = (self.names.of(state, &providers, user), self.names.email_of(state, &providers, user));
+        Some(Profile::new(state, &self.options.policies.in_force(state), app, user, login, email))
     }
 }

@@ -15,8 +15,8 @@ use quorumscale_state::{
 };
 use std::collections::{BTreeMap, BTreeSet};
 
-const BOOKKEEPING: &str =
-    "absent_since offline_alerts clock incarnations requests former_names stale_maps webhook_events webhook_queues";
+const BOOKKEEPING: &str = "absent_since app_former_users offline_alerts clock incarnations requests former_names \
+    stale_maps webhook_events webhook_queues";
 const CREDENTIALS: &str = "accounts api_key_owners api_keys app_tokens auth_key_creators auth_key_uses \
     console_sessions issuances login_retry_deadlines pre_auth_keys received_shares shares ssh_approvals \
     takeover_permits user_invites";
@@ -39,18 +39,20 @@ fn history() -> Vec<State> {
 }
 
 /// Adds the rows of an import from Headscale, a retired tag, a mark of `apply`, a supplied key, an upgrade's pending
-/// work and 0.5.0's key owners.
+/// work, a user's former name and 0.5.0's key owners.
 fn with_rare_rows(state: &State) -> State {
     let fingerprint = quorumscale_state::SecretHash::of("database");
     let import =
         serde_json::json!({"fingerprint": fingerprint, "source": "Headscale", "at": state.clock(), "author": "root"});
     let user = serde_json::json!(state.users().next().unwrap().id);
+    let former_user = serde_json::json!({"user": user, "provider_id": "", "is_from_login": false});
     let rare = [
         ("imports", Vec::new(), import),
         ("forwarding_notice", Vec::new(), serde_json::json!(state.clock())),
         ("retired_tags", b"tag:old".into(), 1.into()),
         ("managed", b"setting:node.expiry".into(), "node.expiry".into()),
         ("supplied_keys", b"0123456789ab".into(), true.into()),
+        ("app_former_users", b"leaver".into(), serde_json::json!([former_user])),
         ("pending_links", Vec::new(), Value::Null),
         ("handover", Vec::new(), i64::MAX.into()),
         ("api_key_owners", state.api_keys().next().unwrap().id.0.to_be_bytes().into(), user.clone()),

@@ -4,6 +4,7 @@ use super::*;
 use quorumscale_jwt::KeySet;
 use quorumscale_state::people::PeopleEdit;
 use quorumscale_state::people::addresses::Provider;
+use quorumscale_state::trash::TrashEdit;
 use quorumscale_state::{ProviderUser, UserAccess};
 
 const CLAIMED: [(&str, &str); 8] = [
@@ -32,6 +33,17 @@ fn log_in(world: &World, subject: &str, name: &str) -> UserId {
         shares_name: true,
     }));
     world.cluster.view().user_by_provider_id(&provider_id).unwrap().id
+}
+
+fn trust_usernames(world: &mut World) {
+    let provider = Provider {
+        issuer: "https://idp.example.com".into(),
+        is_primary: true,
+        trusts_usernames: Some(true),
+        listed: Default::default(),
+        is_email_unverified: false,
+    };
+    world.login.options.providers = vec![provider].into();
 }
 
 /// Verifies the forwarded token with the key that an application's domain publishes.
@@ -184,14 +196,7 @@ async fn chosen_name_neither_takes_nor_changes_that_of_another_user() {
 async fn assigned_name_is_plain_unless_another_user_has_an_equal_claim() {
     let mut world = World::new();
     world.grant(&[], &["*"]);
-    let provider = Provider {
-        issuer: "https://idp.example.com".into(),
-        is_primary: true,
-        trusts_usernames: Some(true),
-        listed: Default::default(),
-        is_email_unverified: false,
-    };
-    world.login.options.providers = vec![provider].into();
+    trust_usernames(&mut world);
     let carol = add_provider_user(&world, "carol");
     let cookie = world.sign_in("wiki", carol).await;
     assert_eq!(world.get("wiki", &cookie).await.forwarded()["remote-user"], "carol");
@@ -206,6 +211,99 @@ async fn assigned_name_is_plain_unless_another_user_has_an_equal_claim() {
     ] {
         assert_eq!(arrives_as(&mut world, user).await, login);
     }
+}
+
+async fn arrives_with_email(world: &mut World, user: UserId) -> bool {
+    let cookie = world.sign_in("wiki", user).await;
+    world.get("wiki", &cookie).await.forwarded().contains_key("remote-email")
+}
+
+#[tokio::test]
+async fn deleted_users_name_and_address_do_not_pass_to_a_new_user() {
+    let mut world = World::new();
+    world.grant(&[], &["*"]);
+    let leaver = add_user(&world.cluster, "carol", "", "carol@example.com");
+    assert!(arrives_with_email(&mut world, leaver).await);
+    world.write(Command::DeleteUser { id: leaver });
+
+    let successor = add_user(&world.cluster, "Carol", "", "carol@example.com");
+    assert_eq!(arrives_as(&mut world, successor).await, format!("Carol-id{successor}"));
+    assert!(!arrives_with_email(&mut world, successor).await);
+
+    world.write(Command::DeleteUser { id: successor });
+    world.write(Command::Trash(TrashEdit::Restore(vec![format!("user:{leaver}")])));
+    assert_eq!(arrives_as(&mut world, leaver).await, "carol");
+    assert!(arrives_with_email(&mut world, leaver).await);
+}
+
+#[tokio::test]
+async fn former_name_stays_with_its_first_user() {
+    let mut world = World::new();
+    world.grant(&[], &["*"]);
+    let (first, second) = (add_user(&world.cluster, "carol", "", ""), world.bob);
+    world.write(Command::RenameUser { id: first, name: "caroline".into() });
+    world.write(Command::RenameUser { id: second, name: "carol".into() });
+    assert_eq!(arrives_as(&mut world, second).await, format!("carol-id{second}"));
+
+    world.write(Command::RenameUser { id: second, name: "bob".into() });
+    world.write(Command::RenameUser { id: first, name: "carol".into() });
+    assert_eq!(arrives_as(&mut world, first).await, "carol");
+    assert_eq!(arrives_as(&mut world, second).await, "bob");
+}
+
+#[tokio::test]
+async fn former_name_follows_a_merge() {
+    let mut world = World::new();
+    world.grant(&[], &["*"]);
+    let (from, into) = (add_user(&world.cluster, "carol", "", ""), world.bob);
+    world.write(Command::People(PeopleEdit::Merge { from, into }));
+    world.write(Command::RenameUser { id: into, name: "carol".into() });
+    assert_eq!(arrives_as(&mut world, into).await, "carol");
+
+    let other = add_user(&world.cluster, "bob", "", "");
+    assert_eq!(arrives_as(&mut world, other).await, format!("bob-id{other}"));
+}
+
+#[tokio::test]
+async fn name_from_a_login_is_only_reserved_if_the_provider_assigns_names() {
+    let mut world = World::new();
+    world.grant(&[], &["*"]);
+    log_in(&world, "42", "carol");
+    log_in(&world, "42", "caroline");
+    let carol = add_user(&world.cluster, "carol", "", "");
+    assert_eq!(arrives_as(&mut world, carol).await, "carol");
+    trust_usernames(&mut world);
+    assert_eq!(arrives_as(&mut world, carol).await, format!("carol-id{carol}"));
+}
+
+#[tokio::test]
+async fn admins_namesake_does_not_take_the_account_of_an_earlier_user() {
+    let mut world = World::new();
+    world.grant(&[], &["*"]);
+    trust_usernames(&mut world);
+    let (first, second) = (add_provider_user(&world, "carol"), add_user(&world.cluster, "Carol", "", ""));
+    assert_eq!(arrives_as(&mut world, second).await, format!("Carol-id{second}"));
+    world.write(Command::DeleteUser { id: first });
+    assert_eq!(arrives_as(&mut world, second).await, format!("Carol-id{second}"));
+}
+
+#[tokio::test]
+async fn login_that_shares_a_local_users_address_arrives_without_it() {
+    let mut world = World::new();
+    world.grant(&[], &["*"]);
+    let provider_id = "https://idp.example.com/42";
+    world.write(Command::PutProviderUser(ProviderUser {
+        provider_id: provider_id.into(),
+        name: Some("other".into()),
+        display_name: String::new(),
+        email: Some("ann@example.com".into()),
+        profile_pic_url: String::new(),
+        shares_name: true,
+    }));
+    let (ann, other) = (world.ann, world.cluster.view().user_by_provider_id(provider_id).unwrap().id);
+    assert!(!arrives_with_email(&mut world, other).await);
+    world.write(Command::DeleteUser { id: other });
+    assert!(arrives_with_email(&mut world, ann).await);
 }
 
 #[tokio::test]

@@ -160,6 +160,7 @@ fn check_domains(txn: &Transaction) -> Result<(), Refused> {
 }
 
 pub(crate) fn reconcile(txn: &mut Transaction) -> Result<(), Refused> {
+    super::former_users::reconcile(txn);
     if !exist(txn) {
         return Ok(());
     }

@@ -8,11 +8,13 @@
 //! | `spec` | an application's options, and their limits |
 //! | `target` | resolves targets, and lists the ports that they open to the ingress |
 //! | `edit` | the commands, and the rules that follow other commands |
+//! | [`former_users`] | the names and addresses under which applications know a former user |
 //! | [`records`] | the DNS records that the leader manages |
 //! | [`tokens`] | the credentials of scripts and mobile apps |
 
 pub(crate) mod edit;
 mod error;
+pub mod former_users;
 mod name;
 pub mod records;
 mod spec;

@@ -55,14 +55,18 @@ pub enum NameSource {
 }
 
 pub fn name_source(state: &State, providers: &[Provider], user: &User) -> NameSource {
-    let assigns_names = || Addresses::for_login(state, providers, &user.provider_id).source.trusts_usernames();
     if user.provider_id.is_empty() || person(state, user.id).keeps_name || has_provisioned_name(state, user) {
         NameSource::Admin
-    } else if user.name.contains('@') || assigns_names() == Some(true) {
+    } else if user.name.contains('@') || assigns_names(state, providers, &user.provider_id) {
         NameSource::Provider
     } else {
         NameSource::User
     }
+}
+
+/// Returns true if the users of an identity's provider cannot choose their names.
+pub(crate) fn assigns_names(state: &State, providers: &[Provider], provider_id: &str) -> bool {
+    Addresses::for_login(state, providers, provider_id).source.trusts_usernames() == Some(true)
 }
 
 /// The provider and the directory that vouch for a user's addresses.

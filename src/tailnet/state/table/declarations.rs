@@ -30,7 +30,7 @@ use super::{
     WebhookQueues, Webhooks, Withdrawals,
 };
 use super::{AllowListTable, Confirmations, CopyStatusTable, GenerationTable, UpgradeTable};
-use super::{AppRecords, AppTokens, Apps, LoginNames, Managed, PolicyNames, SuppliedKeys};
+use super::{AppFormerUsers, AppRecords, AppTokens, Apps, LoginNames, Managed, PolicyNames, SuppliedKeys};
 use crate::{
     ApiKeyId, AuditTarget as Target, AuthKeyId, ConsoleSessionKind, NodeId, Owner, UserId, apps, audit, funnel_domains,
     people, policy_names, setting_references, sharing, trash,
@@ -246,6 +246,10 @@ declare! {
         on_merge(apps::edit::follow_merge),
     ];
     AppRecords: Counted, Local, unaudited(), [];
+    AppFormerUsers: Exempt, Local, unaudited(), [
+        refers(Parent::User, Stays, |_, row| row.iter().map(|it| it.user).collect()),
+        on_merge(apps::former_users::follow_merge),
+    ];
     AppTokens: Counted, Local, audited(|_| Target::Tailnet, |_, it| audit::fields::app_token(it)), [
         names_user(Handled, |it| Some(&mut it.user)),
     ];

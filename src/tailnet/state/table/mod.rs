@@ -323,6 +323,7 @@ tables! {
     180 Apps apps: ByKey<u64, crate::apps::App>, index::none, write_set::funnel;
     181 AppTokens app_tokens: ByKey<String, crate::apps::tokens::AppToken>, index::none, write_set::none;
     182 AppRecords app_records: ByKey<String, crate::apps::records::Records>, index::none, write_set::none;
+    183 AppFormerUsers app_former_users: ByKey<String, Vec<crate::apps::former_users::FormerUser>>, index::none, write_set::none;
 }
 
 pub(crate) fn row<T: Table>(key: impl Borrow<T::Key>, record: &T::Record) -> Row {
