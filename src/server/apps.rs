@@ -18,7 +18,7 @@ pub fn start(config: &Config, cluster: &Cluster, outbound: &Outbound, stop: &Can
     let env = Environment {
         cluster: cluster.clone(),
         dial: quorumscale_funnel::dialer(config),
-        limits: quorumscale_funnel::limits(config),
+        limits: quorumscale_apps::fit_to_memory(quorumscale_funnel::limits(config)),
         idle_timeout: config.funnel.idle_timeout,
         max_staleness: MAX_STALENESS,
         anonymous_per_minute: ANONYMOUS_PER_MINUTE,

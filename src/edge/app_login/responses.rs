@@ -102,7 +102,8 @@ pub fn redirect(status: StatusCode, location: &str) -> Response<Bytes> {
     let Ok(location) = HeaderValue::from_bytes(location.as_bytes()) else {
         return text(StatusCode::BAD_REQUEST, "the URL has control characters: check the link");
     };
-    let mut response = respond(status, "text/plain", String::new());
+    // The proxy can only count an unread response by its body.
+    let mut response = text(status, "redirecting");
     response.headers_mut().insert(LOCATION, location);
     response
 }

@@ -1,6 +1,7 @@
 //! The bodies that pass through the proxy. Each keeps its request open, and holds one frame at a time.
 
 use crate::backend::Connection;
+use crate::backlog::Unsent;
 use crate::leases::OpenRequest;
 use bytes::{Buf, Bytes};
 use hyper::body::{Body, Frame, Incoming, SizeHint};
@@ -17,7 +18,7 @@ pub struct RequestBody(Option<(Incoming, Arc<OpenRequest>)>);
 pub struct ResponseBody(Origin);
 
 enum Origin {
-    Proxy(Bytes),
+    Proxy(Bytes, Option<Unsent>),
     Target { body: Incoming, connection: Option<Connection>, request: Arc<OpenRequest> },
 }
 
@@ -26,6 +27,7 @@ enum Origin {
 pub struct Chunk {
     bytes: Bytes,
     _request: Option<Arc<OpenRequest>>,
+    _unsent: Option<Unsent>,
 }
 
 impl RequestBody {
@@ -55,8 +57,12 @@ impl Body for RequestBody {
 }
 
 impl ResponseBody {
-    pub fn own(bytes: Bytes) -> Self {
-        Self(Origin::Proxy(bytes))
+    pub fn empty() -> Self {
+        Self(Origin::Proxy(Bytes::new(), None))
+    }
+
+    pub fn own(bytes: Bytes, unsent: Unsent) -> Self {
+        Self(Origin::Proxy(bytes, Some(unsent)))
     }
 
     /// Wraps a target's body. Dropping it returns the connection to its pool.
@@ -71,26 +77,27 @@ impl Body for ResponseBody {
 
     fn poll_frame(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Polled<Chunk> {
         match &mut self.get_mut().0 {
-            Origin::Proxy(bytes) if bytes.is_empty() => Poll::Ready(None),
-            Origin::Proxy(bytes) => {
-                Poll::Ready(Some(Ok(Frame::data(Chunk { bytes: std::mem::take(bytes), _request: None }))))
+            Origin::Proxy(bytes, _) if bytes.is_empty() => Poll::Ready(None),
+            Origin::Proxy(bytes, unsent) => {
+                let chunk = Chunk { bytes: std::mem::take(bytes), _request: None, _unsent: unsent.take() };
+                Poll::Ready(Some(Ok(Frame::data(chunk))))
             }
-            Origin::Target { body, request, .. } => Pin::new(body)
-                .poll_frame(cx)
-                .map_ok(|frame| frame.map_data(|bytes| Chunk { bytes, _request: Some(Arc::clone(request)) })),
+            Origin::Target { body, request, .. } => Pin::new(body).poll_frame(cx).map_ok(|frame| {
+                frame.map_data(|bytes| Chunk { bytes, _request: Some(Arc::clone(request)), _unsent: None })
+            }),
         }
     }
 
     fn is_end_stream(&self) -> bool {
         match &self.0 {
-            Origin::Proxy(bytes) => bytes.is_empty(),
+            Origin::Proxy(bytes, _) => bytes.is_empty(),
             Origin::Target { body, .. } => body.is_end_stream(),
         }
     }
 
     fn size_hint(&self) -> SizeHint {
         match &self.0 {
-            Origin::Proxy(bytes) => SizeHint::with_exact(bytes.len() as u64),
+            Origin::Proxy(bytes, _) => SizeHint::with_exact(bytes.len() as u64),
             Origin::Target { body, .. } => body.size_hint(),
         }
     }

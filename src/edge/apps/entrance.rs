@@ -31,7 +31,7 @@ const MAX_STREAMS: u32 = 128;
 /// The bytes that are buffered for each direction of a request.
 pub const BUFFER: usize = 128 * 1024;
 /// The upload data in flight on an HTTP/2 connection. One blocked upload can only take half of it.
-const UPLOAD_WINDOW: u32 = 2 << 20;
+const UPLOAD_WINDOW: u32 = 1 << 20;
 
 /// Serves visitors' connections. Clones share everything.
 #[derive(Clone)]

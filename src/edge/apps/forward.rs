@@ -7,7 +7,6 @@ use crate::meters::Outcome;
 use crate::rejection::Rejection;
 use crate::upstream::{Tried, Upstream};
 use crate::{Gate, headers, websocket};
-use bytes::Bytes;
 use http::request::Parts;
 use http::{HeaderValue, Request, Response, StatusCode, Version, header};
 use hyper::body::{Body, Incoming};
@@ -68,7 +67,7 @@ impl Exchange {
         websocket::spawn(visitor, hyper::upgrade::on(&mut response), request, connection);
         response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("Upgrade"));
         response.headers_mut().insert(header::UPGRADE, HeaderValue::from_static("websocket"));
-        Ok(response.map(|_| ResponseBody::own(Bytes::new())))
+        Ok(response.map(|_| ResponseBody::empty()))
     }
 }
 

@@ -11,6 +11,7 @@
 //! | `forward`, `body`, `websocket` | Choose a target, retry, and stream in both directions |
 //! | `upstream`, `backend`, `health` | The targets, their idle connections and their health checks |
 //! | `dial_queue` | Limits the simultaneous dials to a target |
+//! | `backlog`, `memory` | Limit the proxy's own unread responses, and fit the open requests to the memory |
 //! | `runtime` | The threads that serve visitors |
 //!
 //! # Design
@@ -35,6 +36,7 @@
 #![forbid(unsafe_code)]
 
 mod backend;
+mod backlog;
 mod body;
 mod dial_queue;
 mod entrance;
@@ -43,6 +45,7 @@ mod gate;
 mod headers;
 mod health;
 mod leases;
+mod memory;
 mod meters;
 mod rejection;
 mod runtime;
@@ -57,6 +60,7 @@ pub use backend::Dial;
 pub use entrance::{Arrival, Entrance};
 pub use gate::{Gate, Verdict, Visit, Visitor};
 pub use health::TargetHealth;
+pub use memory::fit_to_memory;
 
 use leases::Leases;
 use quorumscale_cluster::Cluster;
@@ -67,6 +71,7 @@ use quorumscale_state::apps::{self, App};
 use quorumscale_util::supervisor::spawn_cancellable;
 use quorumscale_util::work::count_refusal;
 use rustls::server::ResolvesServerCert;
+use std::sync::atomic::AtomicUsize;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;
@@ -108,6 +113,8 @@ struct Shared {
     anonymous_requests: FailureLimiter,
     /// Counts TLS handshakes and rejected requests, which cost CPU time before any other limit applies.
     overhead: FailureLimiter,
+    /// The proxy's own responses that have not been sent yet.
+    unsent: Arc<AtomicUsize>,
     access_log: AccessLog,
     stop: CancellationToken,
 }
@@ -120,6 +127,7 @@ impl Proxy {
             leases: Leases::new(env.limits),
             anonymous_requests: FailureLimiter::new(env.anonymous_per_minute),
             overhead: FailureLimiter::new(env.anonymous_per_minute),
+            unsent: Arc::default(),
             access_log: AccessLog::default(),
             stop: stop.clone(),
             env,

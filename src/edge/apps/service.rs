@@ -1,5 +1,6 @@
 //! Decides on each request of a visitor's connection.
 
+use crate::backlog::Backlog;
 use crate::body::ResponseBody;
 use crate::forward::Exchange;
 use crate::headers::{self, X_FORWARDED_FOR, X_FORWARDED_HOST, X_FORWARDED_PROTO, X_REAL_IP};
@@ -48,6 +49,7 @@ pub struct ConnectionService {
     gate: Arc<dyn Gate>,
     client: Client,
     address_header: HeaderValue,
+    backlog: Arc<Backlog>,
     cache: RefCell<Cache>,
     /// Set once the address has had too many rejections. Requests that were already received still arrive.
     is_cut_off: Cell<bool>,
@@ -77,7 +79,7 @@ impl hyper::service::Service<Request<Incoming>> for ConnectionService {
                 self.is_cut_off.set(true);
                 self.client.close.cancel();
             }
-            ready(Ok(own(rejection.respond(), is_head))).boxed()
+            ready(Ok(own(rejection.respond(), is_head, &self.backlog))).boxed()
         })
     }
 }
@@ -85,7 +87,8 @@ impl hyper::service::Service<Request<Incoming>> for ConnectionService {
 impl ConnectionService {
     pub fn new(shared: Arc<Shared>, gate: Arc<dyn Gate>, client: Client) -> Self {
         let address_header = HeaderValue::try_from(client.address.to_string()).expect("an address should be ASCII");
-        Self { shared, gate, client, address_header, cache: RefCell::default(), is_cut_off: Cell::new(false) }
+        let backlog = Backlog::new(shared.unsent.clone(), shared.env.limits.total, client.close.clone());
+        Self { shared, gate, client, address_header, backlog, cache: RefCell::default(), is_cut_off: Cell::new(false) }
     }
 
     fn handle(&self, request: Request<Incoming>, is_head: bool) -> Result<Responding, Rejection> {
@@ -117,6 +120,7 @@ impl ConnectionService {
         if let Some(source) = self.client.source.filter(|_| !matches!(verdict, Verdict::Forward(Some(_)))) {
             self.shared.anonymous_requests.try_spend(source).map_err(|_| Rejection::TooManyRequests)?;
         }
+        let backlog = self.backlog.clone();
         let (outcome, response) = match verdict {
             Verdict::Forward(visitor) => {
                 if let Some(visitor) = &visitor {
@@ -126,7 +130,7 @@ impl ConnectionService {
                 let exchange = self.prepare(app, &mut head, request, upgrade)?;
                 let forwarding = exchange.run(head, body);
                 return Ok(forwarding
-                    .map(move |result| Ok(result.unwrap_or_else(|it| own(it.respond(), is_head))))
+                    .map(move |result| Ok(result.unwrap_or_else(|it| own(it.respond(), is_head, &backlog))))
                     .boxed());
             }
             Verdict::Refuse(_, response) => (Outcome::Denied, ready(response).boxed()),
@@ -134,7 +138,7 @@ impl ConnectionService {
             Verdict::RespondLater(response) => (Outcome::SignIn, response),
         };
         outcome.record();
-        Ok(response.map(move |response| Ok(own(response, is_head))).boxed())
+        Ok(response.map(move |response| Ok(own(response, is_head, &backlog))).boxed())
     }
 
     fn open_request(&self, app: &Arc<App>, visitor: Option<Arc<dyn Visitor>>) -> Option<Arc<OpenRequest>> {
@@ -190,6 +194,6 @@ impl ConnectionService {
 }
 
 /// Converts a response that doesn't come from a target. Over HTTP/2, hyper would also send its body for `HEAD`.
-fn own(response: Response<Bytes>, is_head: bool) -> Response<ResponseBody> {
-    response.map(|bytes| ResponseBody::own(if is_head { Bytes::new() } else { bytes }))
+fn own(response: Response<Bytes>, is_head: bool, backlog: &Arc<Backlog>) -> Response<ResponseBody> {
+    response.map(|bytes| if is_head { ResponseBody::empty() } else { ResponseBody::own(bytes, backlog.add()) })
 }

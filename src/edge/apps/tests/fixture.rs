@@ -178,6 +178,13 @@ impl Http2 {
         self.send("GET", path, &[], Bytes::new()).await
     }
 
+    /// Returns `None` if the connection closes.
+    pub async fn try_get(&mut self, path: &str) -> Option<Response<Incoming>> {
+        let request = Request::get(format!("https://{DOMAIN}{path}")).body(Full::default()).unwrap();
+        self.0.ready().await.ok()?;
+        in_time(self.0.send_request(request)).await.ok()
+    }
+
     pub async fn send(&mut self, method: &str, path: &str, fields: &[(&str, &str)], body: Bytes) -> Response<Incoming> {
         let mut request = Request::builder().method(method).uri(format!("https://{DOMAIN}{path}"));
         for (name, value) in fields {

@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::Dial;
+use crate::backlog::GUARANTEED;
 use crate::dial_queue::{DialQueue, MAX_ANONYMOUS_DIALS, MAX_DIALS, MAX_USER_DIALS};
 use crate::health::MIN_BATCH;
 use crate::upstream::Upstreams;
@@ -39,6 +40,23 @@ async fn unread_response_counts_as_an_open_request() {
     assert_eq!(client.get("/public").await.status(), 429);
     drop(unread);
     client.until_served("/public").await;
+}
+
+#[tokio::test]
+async fn visitor_who_does_not_read_error_pages_loses_the_connection() {
+    let fixture = Fixture::with(|env| env.limits.total = 4).await;
+    let mut reader = fixture.http2().await;
+    let _open = [reader.get("/public/stream").await, reader.get("/public/stream").await];
+    let (mut client, mut unread) = (fixture.http2_with_window(1).await, Vec::new());
+    while let Some(response) = client.try_get("/public").await {
+        assert_eq!(response.status(), 429);
+        unread.push(response);
+        assert!(unread.len() < 100, "the connection should be closed");
+    }
+    assert!(unread.len() >= GUARANTEED, "{}", unread.len());
+    for _ in 0..2 * GUARANTEED {
+        assert!(text_of(reader.get("/public").await).await.contains("too many requests"));
+    }
 }
 
 #[tokio::test]
