@@ -46,6 +46,14 @@ impl Backoff {
         *self = Self::start(self.builder);
     }
 
+    /// Returns the delay after a failure, and then increases it. `requested` is the other side's `Retry-After`, or
+    /// zero. It takes precedence if it is longer, even beyond the maximum.
+    pub fn next_delay(&mut self, requested: Duration) -> Duration {
+        let delay = self.delay.max(requested);
+        self.increase();
+        delay
+    }
+
     /// Sleeps for the delay, and then increases it.
     pub async fn pause(&mut self) {
         tokio::time::sleep(self.delay).await;
@@ -68,5 +76,12 @@ mod tests {
         assert_eq!(backoff.delay(), Duration::from_secs(9));
         backoff.reset();
         assert_eq!(backoff.after(1).delay(), Duration::from_secs(3));
+    }
+
+    #[test]
+    fn a_requested_delay_only_lengthens_the_wait() {
+        let mut backoff = Backoff::new(Duration::from_secs(2), Duration::from_secs(20));
+        let delays = [0, 1800, 1].map(|requested| backoff.next_delay(Duration::from_secs(requested)).as_secs());
+        assert_eq!(delays, [2, 1800, 8]);
     }
 }

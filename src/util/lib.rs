@@ -20,6 +20,7 @@ pub mod opaque;
 pub mod outbound;
 pub mod process;
 pub mod processor;
+pub mod reason;
 pub mod redact;
 pub mod request_id;
 pub mod secret_file;

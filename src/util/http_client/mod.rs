@@ -29,8 +29,8 @@ use tokio::net::TcpStream;
 use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
 
-/// The longest `Retry-After` delay that is honored.
-const MAX_RETRY_AFTER: Duration = Duration::from_secs(10 * 60);
+/// The longest `Retry-After` delay that is honored, so that one wrong header cannot stop a task for days.
+const MAX_RETRY_AFTER: Duration = Duration::from_secs(60 * 60);
 
 const RETRY_DELAYS: [Duration; 2] = [Duration::from_millis(250), Duration::from_secs(1)];
 
@@ -491,7 +491,15 @@ fn request(options: &HttpRequest<'_>) -> Result<Request<Bytes>, RequestError> {
     request.body(body).map_err(RequestError::InvalidRequest)
 }
 
-fn retry_after(headers: &http::HeaderMap) -> Duration {
+/// Returns the delay from `Retry-After`, up to an hour, or zero. Pass it to [`Backoff::next_delay`].
+///
+/// [`Backoff::next_delay`]: crate::backoff::Backoff::next_delay
+pub fn retry_after(headers: &http::HeaderMap) -> Duration {
+    retry_after_up_to(headers, MAX_RETRY_AFTER).unwrap_or_default()
+}
+
+/// Parses `Retry-After`, which is a number of seconds or a date (RFC 9110, section 10.2.3).
+pub fn retry_after_up_to(headers: &http::HeaderMap, limit: Duration) -> Option<Duration> {
     let header = |name| headers.get(name)?.to_str().ok();
     let date = |name| jiff::fmt::rfc2822::DateTimeParser::new().parse_timestamp(header(name)?).ok();
     let seconds = header(header::RETRY_AFTER).and_then(|text| text.parse().ok()).map(Duration::from_secs);
@@ -499,5 +507,5 @@ fn retry_after(headers: &http::HeaderMap) -> Duration {
     #[allow(clippy::disallowed_methods, reason = "the delay is bounded, so a wrong clock is harmless")]
     let now = date(header::DATE).unwrap_or_else(jiff::Timestamp::now);
     let delay = seconds.or_else(|| date(header::RETRY_AFTER)?.duration_since(now).try_into().ok());
-    delay.unwrap_or_default().min(MAX_RETRY_AFTER)
+    delay.map(|delay| delay.min(limit))
 }

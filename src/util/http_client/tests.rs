@@ -100,7 +100,7 @@ fn exceptions_and_loopback_are_direct() {
 #[tokio::test]
 async fn retry_after_is_a_bounded_delay_or_date() {
     let (client, server) = proxied(TrustStore::default()).await;
-    for (value, seconds) in [("7", 7), ("86400", 600), ("soon", 0), ("Mon, 01 Jan 2001 00:00:30 GMT", 30)] {
+    for (value, seconds) in [("7", 7), ("86400", 3600), ("soon", 0), ("Mon, 01 Jan 2001 00:00:30 GMT", 30)] {
         let request = Request::get("http://hooks.test/").body(Full::default()).unwrap();
         let head = format!("429 Busy\r\ndate: Mon, 01 Jan 2001 00:00:00 GMT\r\nretry-after: {value}");
         let (response, _) = tokio::join!(client.stream(request, LIMITS.time), answer_next(&server, &head));
