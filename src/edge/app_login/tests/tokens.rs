@@ -5,6 +5,10 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use quorumscale_state::SecretHash;
 use quorumscale_state::apps::tokens::NewToken;
+use quorumscale_state::people::PeopleEdit;
+use quorumscale_state::people::invites::{InviteEdit, NewInvite};
+use quorumscale_state::people::offboarding::Offboarding;
+use quorumscale_state::trash::TrashEdit;
 
 const ID: &str = "0123456789ab";
 const TOKEN: &str = "hskey-app-0123456789ab-secret";
@@ -67,6 +71,61 @@ async fn every_way_of_ending_a_token_refuses_requests_and_closes_streams() {
         end(&mut world);
         let reply = world.send("wiki", "GET /", &OWN_HEADER).await;
         assert_eq!((reply.status(), world.admits(&visitor)), (status, false), "{way}");
+    }
+}
+
+#[tokio::test]
+async fn credentials_do_not_return_with_their_user_or_pass_to_a_namesake() {
+    type Steps = fn(&World) -> Vec<Command>;
+    fn disable(user: UserId, disabled: bool) -> Command {
+        Command::SetUserDisabled { user, disabled }
+    }
+    fn restore(target: String) -> Command {
+        Command::Trash(TrashEdit::Restore(vec![target]))
+    }
+    fn offboard(user: UserId) -> Command {
+        Command::People(PeopleEdit::Offboard(Offboarding { user, transfer: None, revoke: Default::default() }))
+    }
+    fn reset(name: &str) -> Command {
+        let (id, secret, name, email) = (ID.into(), "secret".into(), name.into(), String::new());
+        let invite = NewInvite { id, secret, name, email, role: None, resets: true, is_guest: false };
+        Command::People(PeopleEdit::Invite(InviteEdit::Create { inviter: None, invites: vec![invite] }))
+    }
+    // The statuses are those of the token and of the cookie.
+    let ways: [(&str, [u16; 2], Steps); 7] = [
+        ("enabled again", [401, 401], |it| vec![disable(it.ann, true), disable(it.ann, false)]),
+        ("offboarded and enabled", [401, 401], |it| vec![offboard(it.ann), disable(it.ann, false)]),
+        ("restored", [401, 401], |it| vec![Command::DeleteUser { id: it.ann }, restore(format!("user:{}", it.ann))]),
+        ("reset", [401, 401], |_| vec![reset("ann")]),
+        ("replaced", [401, 401], |it| {
+            vec![Command::DeleteUser { id: it.ann }, Command::RenameUser { id: it.bob, name: "ann".into() }]
+        }),
+        ("made a guest", [403, 403], |it| vec![Command::People(PeopleEdit::SetGuest { user: it.ann, is_guest: true })]),
+        ("application restored", [401, 200], |it| {
+            vec![Command::App(AppEdit::Delete(it.app("wiki").id)), restore("app:wiki".into())]
+        }),
+    ];
+    for (way, expected, steps) in ways {
+        let mut world = with_token(World::new());
+        world.grant(&[], &["*"]);
+        let cookie = world.sign_in("wiki", world.ann).await;
+        steps(&world).into_iter().for_each(|command| _ = world.write(command));
+        let token = world.send("wiki", "GET /", &OWN_HEADER).await.status();
+        assert_eq!([token, world.get("wiki", &cookie).await.status()], expected, "{way}");
+    }
+}
+
+#[tokio::test]
+async fn token_follows_a_merge_and_ends_with_the_merged_user() {
+    let mut world = with_token(World::new());
+    world.grant(&[], &["*"]);
+    let before = world.send("wiki", "GET /", &OWN_HEADER).await.visitor();
+    world.write(Command::People(PeopleEdit::Merge { from: world.ann, into: world.bob }));
+    assert!(!world.admits(&before));
+    assert_eq!(world.send("wiki", "GET /", &OWN_HEADER).await.visitor().user(), world.bob);
+    for disabled in [true, false] {
+        world.write(Command::SetUserDisabled { user: world.bob, disabled });
+        assert_eq!(world.send("wiki", "GET /", &OWN_HEADER).await.status(), 401);
     }
 }
 
