@@ -102,7 +102,6 @@ pub fn redirect(status: StatusCode, location: &str) -> Response<Bytes> {
     let Ok(location) = HeaderValue::from_bytes(location.as_bytes()) else {
         return text(StatusCode::BAD_REQUEST, "the URL has control characters: check the link");
     };
-    // The proxy can only count an unread response by its body.
     let mut response = text(status, "redirecting");
     response.headers_mut().insert(LOCATION, location);
     response

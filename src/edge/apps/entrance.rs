@@ -10,6 +10,7 @@ use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use quorumscale_certificates::acme::ACME_TLS;
 use quorumscale_certificates::served_certificate;
 use quorumscale_limits::SourceNetwork;
+use quorumscale_state::UserId;
 use quorumscale_util::boxed::SpawnBoxed;
 use rustls::server::ResolvesServerCert;
 use std::net::IpAddr;
@@ -50,7 +51,11 @@ pub struct Arrival {
     pub address: IpAddr,
     /// The visitor's network, or `None` if a trusted proxy hides it.
     pub source: Option<SourceNetwork>,
+    pub on_sign_in: OnSignIn,
 }
+
+/// Receives the first user who is admitted on a connection.
+pub type OnSignIn = Box<dyn FnOnce(UserId) + Send>;
 
 impl Entrance {
     pub(crate) fn new(shared: Arc<Shared>, gate: Arc<dyn Gate>, certificates: Arc<dyn ResolvesServerCert>) -> Self {
@@ -58,6 +63,11 @@ impl Entrance {
         let mut config = rustls::ServerConfig::clone(acceptor.config());
         config.alpn_protocols.insert(0, H2.to_vec());
         Self { shared, gate, acceptor: TlsAcceptor::from(Arc::new(config)) }
+    }
+
+    /// Returns the number of connections that fit into the memory. Each has buffers even without an open request.
+    pub fn max_connections(&self) -> usize {
+        self.shared.env.limits.total
     }
 
     /// Serves a connection on the visitors' threads until it closes. Dropping the future closes it.
@@ -69,7 +79,7 @@ impl Entrance {
         task.map(drop).boxed()
     }
 
-    async fn run(self, Arrival { stream, hello, app, address, source }: Arrival) {
+    async fn run(self, Arrival { stream, hello, app, address, source, on_sign_in }: Arrival) {
         // The socket is still registered with the runtime that accepted it.
         let Ok(stream) = stream.into_std().and_then(TcpStream::from_std) else { return };
         let (close, activity) = (self.shared.stop.child_token(), Activity::default());
@@ -78,14 +88,14 @@ impl Entrance {
         let idle_timeout = self.shared.env.idle_timeout;
         let client = Client { app, address, source, close: close.clone(), drain: CancellationToken::new() };
         // A separate task keeps the traffic from polling the idle timer.
-        let _http = AbortOnDropHandle::new(quorumscale_util::boxed::spawn(self.serve_http(stream, client)));
+        let _http = AbortOnDropHandle::new(quorumscale_util::boxed::spawn(self.serve_http(stream, client, on_sign_in)));
         tokio::select! {
             () = close.cancelled() => {}
             () = activity.idle_for(idle_timeout) => {}
         }
     }
 
-    async fn serve_http(self, stream: VisitorStream, client: Client) {
+    async fn serve_http(self, stream: VisitorStream, client: Client, on_sign_in: OnSignIn) {
         let (address, drain) = (client.address, client.drain.clone());
         let mut stream = match tokio::time::timeout(HANDSHAKE_TIMEOUT, self.acceptor.accept(stream)).await {
             Ok(Ok(stream)) => stream,
@@ -98,7 +108,8 @@ impl Entrance {
         }
         let is_http2 = protocol == Some(H2);
         stream.get_mut().1.set_buffer_limit(Some(BUFFER));
-        let (stream, service) = (TokioIo::new(stream), ConnectionService::new(self.shared, self.gate, client));
+        let stream = TokioIo::new(stream);
+        let service = ConnectionService::new(self.shared, self.gate, client, on_sign_in);
         let result = if is_http2 {
             let connection = http2::Builder::new(TokioExecutor::new())
                 .timer(TokioTimer::new())

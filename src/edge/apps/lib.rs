@@ -11,7 +11,7 @@
 //! | `forward`, `body`, `websocket` | Choose a target, retry, and stream in both directions |
 //! | `upstream`, `backend`, `health` | The targets, their idle connections and their health checks |
 //! | `dial_queue` | Limits the simultaneous dials to a target |
-//! | `backlog`, `memory` | Limit the proxy's own unread responses, and fit the open requests to the memory |
+//! | `backlog`, `memory` | Limit the proxy's own unread responses, and fit the limits to the memory |
 //! | `runtime` | The threads that serve visitors |
 //!
 //! # Design
@@ -57,7 +57,7 @@ mod visitor_stream;
 mod websocket;
 
 pub use backend::Dial;
-pub use entrance::{Arrival, Entrance};
+pub use entrance::{Arrival, Entrance, OnSignIn};
 pub use gate::{Gate, Verdict, Visit, Visitor};
 pub use health::TargetHealth;
 pub use memory::fit_to_memory;

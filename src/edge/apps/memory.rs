@@ -1,9 +1,10 @@
-//! Fits the limit on open requests to the replica's memory, so that blocked transfers can't get it killed.
+//! Fits the limit on open requests and on connections to the replica's memory, so that blocked transfers can't get it killed.
 
 use quorumscale_config::FunnelLimits;
 use std::path::Path;
 
-/// About twice the buffers of a request that is blocked in both directions, which leaves half of the memory free.
+/// About twice the buffers of a request that is blocked in both directions, which leaves room for as many connections,
+/// and for the rest of the replica.
 const BYTES_PER_REQUEST: u64 = 2 << 20;
 
 /// Lowers the total to what the memory of the host and of this process's control groups allows.

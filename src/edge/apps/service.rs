@@ -1,18 +1,18 @@
 //! Decides on each request of a visitor's connection.
 
 use crate::backlog::Backlog;
-use crate::body::ResponseBody;
+use crate::body::{self, ResponseBody};
 use crate::forward::Exchange;
 use crate::headers::{self, X_FORWARDED_FOR, X_FORWARDED_HOST, X_FORWARDED_PROTO, X_REAL_IP};
 use crate::leases::{Lease, OpenRequest};
 use crate::meters::Outcome;
 use crate::rejection::Rejection;
-use crate::{Gate, Shared, Verdict, Visit, Visitor};
+use crate::{Gate, OnSignIn, Shared, Verdict, Visit, Visitor};
 use bytes::Bytes;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use http::request::Parts;
-use http::{HeaderValue, Method, Request, Response, header};
+use http::{HeaderValue, Method, Request, Response, Version, header};
 use hyper::body::{Body, Incoming};
 use hyper::upgrade::OnUpgrade;
 use quorumscale_limits::SourceNetwork;
@@ -51,6 +51,7 @@ pub struct ConnectionService {
     address_header: HeaderValue,
     backlog: Arc<Backlog>,
     cache: RefCell<Cache>,
+    on_sign_in: Cell<Option<OnSignIn>>,
     /// Set once the address has had too many rejections. Requests that were already received still arrive.
     is_cut_off: Cell<bool>,
 }
@@ -64,6 +65,14 @@ struct Cache {
     logged: Option<(UserId, bool, Time)>,
 }
 
+/// Prepares a response for the request that it answers.
+#[derive(Clone)]
+struct Responder {
+    is_head: bool,
+    version: Version,
+    backlog: Arc<Backlog>,
+}
+
 impl hyper::service::Service<Request<Incoming>> for ConnectionService {
     type Response = Response<ResponseBody>;
     type Error = Infallible;
@@ -73,25 +82,27 @@ impl hyper::service::Service<Request<Incoming>> for ConnectionService {
         if self.is_cut_off.get() {
             return pending().boxed();
         }
-        let is_head = request.method() == Method::HEAD;
-        self.handle(request, is_head).unwrap_or_else(|rejection| {
+        let (is_head, version) = (request.method() == Method::HEAD, request.version());
+        let responder = Responder { is_head, version, backlog: self.backlog.clone() };
+        self.handle(request, responder.clone()).unwrap_or_else(|rejection| {
             if !self.shared.tolerates(self.client.source) {
                 self.is_cut_off.set(true);
                 self.client.close.cancel();
             }
-            ready(Ok(own(rejection.respond(), is_head, &self.backlog))).boxed()
+            ready(Ok(responder.own(rejection.respond()))).boxed()
         })
     }
 }
 
 impl ConnectionService {
-    pub fn new(shared: Arc<Shared>, gate: Arc<dyn Gate>, client: Client) -> Self {
+    pub fn new(shared: Arc<Shared>, gate: Arc<dyn Gate>, client: Client, on_sign_in: OnSignIn) -> Self {
         let address_header = HeaderValue::try_from(client.address.to_string()).expect("an address should be ASCII");
         let backlog = Backlog::new(shared.unsent.clone(), shared.env.limits.total, client.close.clone());
-        Self { shared, gate, client, address_header, backlog, cache: RefCell::default(), is_cut_off: Cell::new(false) }
+        let (cache, on_sign_in) = (RefCell::default(), Cell::new(Some(on_sign_in)));
+        Self { shared, gate, client, address_header, backlog, cache, on_sign_in, is_cut_off: Cell::new(false) }
     }
 
-    fn handle(&self, request: Request<Incoming>, is_head: bool) -> Result<Responding, Rejection> {
+    fn handle(&self, request: Request<Incoming>, responder: Responder) -> Result<Responding, Rejection> {
         let cluster = &self.shared.env.cluster;
         if !cluster.is_fresh(self.shared.env.max_staleness) {
             // A new connection may reach another replica.
@@ -120,25 +131,24 @@ impl ConnectionService {
         if let Some(source) = self.client.source.filter(|_| !matches!(verdict, Verdict::Forward(Some(_)))) {
             self.shared.anonymous_requests.try_spend(source).map_err(|_| Rejection::TooManyRequests)?;
         }
-        let backlog = self.backlog.clone();
         let (outcome, response) = match verdict {
             Verdict::Forward(visitor) => {
                 if let Some(visitor) = &visitor {
                     self.log(&state, app, &head, (visitor.user(), true, now));
+                    if let Some(report) = self.on_sign_in.take() {
+                        report(visitor.user());
+                    }
                 }
                 let request = self.open_request(app, visitor).ok_or(Rejection::TooManyRequests)?;
                 let exchange = self.prepare(app, &mut head, request, upgrade)?;
-                let forwarding = exchange.run(head, body);
-                return Ok(forwarding
-                    .map(move |result| Ok(result.unwrap_or_else(|it| own(it.respond(), is_head, &backlog))))
-                    .boxed());
+                return Ok(exchange.run(head, body).map(move |result| Ok(responder.forwarded(result))).boxed());
             }
             Verdict::Refuse(_, response) => (Outcome::Denied, ready(response).boxed()),
             Verdict::Respond(response) => (Outcome::SignIn, ready(response).boxed()),
             Verdict::RespondLater(response) => (Outcome::SignIn, response),
         };
         outcome.record();
-        Ok(response.map(move |response| Ok(own(response, is_head, &backlog))).boxed())
+        Ok(response.map(move |response| Ok(responder.own(response))).boxed())
     }
 
     fn open_request(&self, app: &Arc<App>, visitor: Option<Arc<dyn Visitor>>) -> Option<Arc<OpenRequest>> {
@@ -193,7 +203,14 @@ impl ConnectionService {
     }
 }
 
-/// Converts a response that doesn't come from a target. Over HTTP/2, hyper would also send its body for `HEAD`.
-fn own(response: Response<Bytes>, is_head: bool, backlog: &Arc<Backlog>) -> Response<ResponseBody> {
-    response.map(|bytes| if is_head { ResponseBody::empty() } else { ResponseBody::own(bytes, backlog.add()) })
+impl Responder {
+    /// Converts a response that doesn't come from a target. Over HTTP/2, hyper would also send its body for `HEAD`.
+    fn own(&self, response: Response<Bytes>) -> Response<ResponseBody> {
+        let convert = |bytes| ResponseBody::own(if self.is_head { Bytes::new() } else { bytes }, self.backlog.add());
+        body::count_head(response.map(convert), self.version)
+    }
+
+    fn forwarded(&self, result: Result<Response<ResponseBody>, Rejection>) -> Response<ResponseBody> {
+        result.map_or_else(|it| self.own(it.respond()), |response| body::count_head(response, self.version))
+    }
 }

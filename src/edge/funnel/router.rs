@@ -56,8 +56,8 @@ impl Router {
         let api = LocalApi::in_directory(&tailscaled::directory(&config));
         Self {
             failures: RecentFailures::default(),
+            connections: Connections::new(limits, env.applications.max_connections()),
             env,
-            connections: Connections::new(limits),
             api,
             idle_timeout: config.funnel.idle_timeout,
             limits,
@@ -102,7 +102,8 @@ impl Router {
                     let Some(permit) = router.admit(source, &route_to(Owner::App(app))) else { return };
                     Outcome::Forwarded.record();
                     configure(&stream);
-                    let arrival = Arrival { stream, hello, app, address: client.ip(), source };
+                    let on_sign_in = permit.on_sign_in();
+                    let arrival = Arrival { stream, hello, app, address: client.ip(), source, on_sign_in };
                     return permit.run(router.env.applications.serve(arrival)).await;
                 }
             };

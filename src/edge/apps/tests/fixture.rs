@@ -22,8 +22,8 @@ use quorumscale_util::tls::{self, TrustStore};
 use rustls::sign::CertifiedKey;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
@@ -47,6 +47,8 @@ pub struct Fixture {
     pub certificate: (Arc<ServedCertificate>, String),
     /// The address of the next connection's visitor.
     pub address: IpAddr,
+    /// The users whom connections have reported to the ingress.
+    pub sign_ins: Arc<Mutex<Vec<UserId>>>,
     entrance: Entrance,
     _stop: DropGuard,
 }
@@ -107,8 +109,8 @@ impl Fixture {
         let proxy = Proxy::start(env, &stop);
         let entrance = proxy.entrance(Arc::new(AnnsGate(ann.clone())), certificate.0.clone());
         cluster.linearizable().await.unwrap();
-        let address = IpAddr::from([192, 0, 2, 7]);
-        Self { cluster, proxy, targets, ann, certificate, address, entrance, _stop: stop.drop_guard() }
+        let (address, sign_ins) = (IpAddr::from([192, 0, 2, 7]), Arc::default());
+        Self { cluster, proxy, targets, ann, certificate, address, sign_ins, entrance, _stop: stop.drop_guard() }
     }
 
     pub fn app(&self) -> Arc<App> {
@@ -129,7 +131,10 @@ impl Fixture {
         let (stream, address) = (listener.accept().await.unwrap().0, self.address);
         near.set_nodelay(true).and(stream.set_nodelay(true)).unwrap();
         let source = Some(SourceNetwork::of(address));
-        tokio::spawn(self.entrance.serve(Arrival { stream, hello: Vec::new(), app: self.app().id, address, source }));
+        let sign_ins = self.sign_ins.clone();
+        let on_sign_in = Box::new(move |user| crate::lock(&sign_ins).push(user));
+        let (hello, app) = (Vec::new(), self.app().id);
+        tokio::spawn(self.entrance.serve(Arrival { stream, hello, app, address, source, on_sign_in }));
         let mut config = TrustStore::only(&self.certificate.1).unwrap().client_config();
         config.alpn_protocols = vec![protocol.as_bytes().to_vec()];
         TlsConnector::from(Arc::new(config)).connect(DOMAIN.try_into().unwrap(), near).await

@@ -87,6 +87,17 @@ async fn anonymous_request_does_not_displace_a_user() {
 }
 
 #[tokio::test]
+async fn connection_reports_its_first_admitted_user() {
+    let fixture = Fixture::new().await;
+    let mut client = fixture.http2().await;
+    for (path, is_revoked, reports) in [("/public", false, 0), ("/", true, 0), ("/", false, 1), ("/", false, 1)] {
+        fixture.ann.is_revoked.store(is_revoked, Ordering::Relaxed);
+        body_of(client.get(path).await).await;
+        assert_eq!(*crate::lock(&fixture.sign_ins), vec![UserId(1); reports]);
+    }
+}
+
+#[tokio::test]
 async fn address_that_ignores_its_rate_limit_loses_its_connections() {
     let mut fixture = Fixture::with(|env| env.anonymous_per_minute = 3).await;
     let (mut user, mut stream) = (fixture.http2().await, fixture.connect("http/1.1").await.unwrap());

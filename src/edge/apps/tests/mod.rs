@@ -6,6 +6,7 @@ mod fixture;
 mod limits;
 mod requests;
 mod target;
+mod unread;
 
 use bytes::Bytes;
 use fixture::{DOMAIN, Fixture, PRIMARY, STANDBY, in_time, read_until, rest, write};

@@ -38,6 +38,10 @@ pub struct Targets {
     pub tls: OnceLock<TlsAcceptor>,
     /// The number of requests for `/drop`, which closes the connection without a response.
     pub dropped: AtomicUsize,
+    /// The number of chunks that `/download` and `/drip` have sent.
+    pub chunks: AtomicUsize,
+    /// The number of requests for `/length`, `/unchanged` and `/empty`.
+    pub bodiless: AtomicUsize,
     faults: Mutex<HashMap<u16, Fault>>,
     connections: AtomicUsize,
 }
@@ -101,6 +105,22 @@ impl Targets {
             "/stream" => {
                 let tick = ready(Ok::<_, hyper::Error>(Frame::data(Bytes::from_static(b"tick"))));
                 response.body(BoxBody::new(StreamBody::new(stream::once(tick).chain(stream::pending()))))
+            }
+            "/download" | "/drip" => {
+                let chunk = Bytes::from(vec![b'x'; if path == "/drip" { 1 } else { 1 << 16 }]);
+                let chunks = stream::repeat_with(move || {
+                    self.chunks.fetch_add(1, Ordering::Relaxed);
+                    Ok::<_, hyper::Error>(Frame::data(chunk.clone()))
+                });
+                response.body(BoxBody::new(StreamBody::new(chunks)))
+            }
+            "/length" | "/unchanged" | "/empty" => {
+                self.bodiless.fetch_add(1, Ordering::Relaxed);
+                match path.as_str() {
+                    "/length" => response.body(text("hello".into())),
+                    "/unchanged" => response.status(304).header(header::CONTENT_LENGTH, 5).body(text("hello".into())),
+                    _ => response.body(BoxBody::new(StreamBody::new(stream::empty()))),
+                }
             }
             "/websocket" | "/h2c" => {
                 tokio::spawn(echo(hyper::upgrade::on(&mut request)));

@@ -1,0 +1,119 @@
+//! What the proxy holds for a visitor who has stopped reading their socket. HTTP/2 libraries keep reading, so these tests
+//! write the frames themselves.
+
+use super::*;
+use std::sync::atomic::AtomicUsize;
+use tokio::io::AsyncWriteExt;
+use tokio::net::TcpStream;
+use tokio_rustls::client::TlsStream;
+
+const HEADERS: u8 = 1;
+const PRIORITY: u8 = 2;
+const SETTINGS: u8 = 4;
+const WINDOW_UPDATE: u8 = 8;
+const END_STREAM_AND_HEADERS: u8 = 5;
+
+/// An HTTP/2 connection with open windows, whose socket a download has filled.
+struct Blocked {
+    stream: TlsStream<TcpStream>,
+    next_id: u32,
+}
+
+impl Blocked {
+    async fn new(fixture: &Fixture) -> Self {
+        let mut client = Self { stream: fixture.connect("h2").await.unwrap(), next_id: 1 };
+        write(&mut client.stream, "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n").await;
+        client.frame(SETTINGS, 0, 0, &[0, 4, 0x40, 0, 0, 0]).await.unwrap();
+        client.frame(WINDOW_UPDATE, 0, 0, &[0x40, 0, 0, 0]).await.unwrap();
+        client.request("GET", DOMAIN, "/download").await.unwrap();
+        settled(&fixture.targets.chunks, 0).await;
+        client
+    }
+
+    async fn frame(&mut self, kind: u8, flags: u8, id: u32, payload: &[u8]) -> std::io::Result<()> {
+        let frame = [&(payload.len() as u32).to_be_bytes()[1..], &[kind, flags], &id.to_be_bytes(), payload].concat();
+        self.stream.write_all(&frame).await?;
+        self.stream.flush().await
+    }
+
+    async fn request(&mut self, method: &str, host: &str, path: &str) -> std::io::Result<()> {
+        // The numbers are the positions of the pseudo-headers in HPACK's static table.
+        let fields = [(2, method), (6, "https"), (1, host), (4, path)];
+        let block = fields.map(|(name, value)| [&[name, value.len() as u8], value.as_bytes()].concat()).concat();
+        self.next_id += 2;
+        self.frame(HEADERS, END_STREAM_AND_HEADERS, self.next_id - 2, &block).await
+    }
+}
+
+/// Waits until a counter has passed `start` and stopped growing, and returns its growth.
+async fn settled(counter: &AtomicUsize, start: usize) -> usize {
+    in_time(async {
+        loop {
+            let count = counter.load(Ordering::Relaxed);
+            tokio::time::sleep(Duration::from_millis(500)).await;
+            if count > start && count == counter.load(Ordering::Relaxed) {
+                return count - start;
+            }
+        }
+    })
+    .await
+}
+
+#[tokio::test]
+async fn unread_response_without_a_body_counts_as_an_open_request() {
+    for (method, path) in [("HEAD", "/public/length"), ("GET", "/public/unchanged"), ("GET", "/public/empty")] {
+        let fixture = Fixture::new().await;
+        let mut client = Blocked::new(&fixture).await;
+        for _ in 0..2 {
+            client.request(method, DOMAIN, path).await.unwrap();
+        }
+        settled(&fixture.targets.bodiless, 1).await;
+        let mut other = fixture.http2().await;
+        assert_eq!(other.get("/public").await.status(), 429, "{path}");
+        drop(client);
+        other.until_served("/public").await;
+    }
+}
+
+#[tokio::test]
+async fn response_without_a_body_arrives_intact() {
+    let fixture = Fixture::new().await;
+    let mut client = fixture.http2().await;
+    for (method, path, status, length) in [
+        ("HEAD", "/length", 200, Some("5")),
+        ("GET", "/unchanged", 304, None),
+        ("GET", "/empty", 200, None),
+        ("GET", "/missing", 404, Some("0")),
+    ] {
+        let response = client.send(method, path, &[], Bytes::new()).await;
+        let announced = response.headers().get("content-length").map(|it| it.to_str().unwrap());
+        assert_eq!((response.status().as_u16(), announced), (status, length), "{path}");
+        assert_eq!(text_of(response).await, "", "{path}");
+    }
+}
+
+#[tokio::test]
+async fn visitor_who_does_not_read_errors_for_head_loses_the_connection() {
+    let fixture = Fixture::with(|env| env.limits.total = 4).await;
+    let mut client = Blocked::new(&fixture).await;
+    for _ in 0..2 * crate::backlog::GUARANTEED {
+        let _ = client.request("HEAD", "other.example.com", "/").await;
+    }
+    in_time(async {
+        while client.frame(PRIORITY, 0, 1, &[0; 5]).await.is_ok() {
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn unread_events_are_limited_by_their_number() {
+    let fixture = Fixture::new().await;
+    let mut client = Blocked::new(&fixture).await;
+    let start = fixture.targets.chunks.load(Ordering::Relaxed);
+    client.request("GET", DOMAIN, "/drip").await.unwrap();
+    // The connection to the target buffers up to 33,000 of them in their wire format.
+    let events = settled(&fixture.targets.chunks, start).await;
+    assert!(events < 50_000, "{events}");
+}
