@@ -29,6 +29,7 @@ pub(super) async fn start(
         _ = reason.wait_for(Option::is_some) => {}
     }
     spawn_until(&stop, listen::unix(sockets.admin_copy()?, unavailable(waiting.subscribe()), stop.clone()));
+    super::systemd::report_ready();
     let _stop_on_return = stop.drop_guard();
     tokio::select! {
         cluster = &mut start => return cluster.map(Some).map_err(failed),

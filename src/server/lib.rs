@@ -36,6 +36,7 @@ mod routers;
 mod shared_loopback;
 mod sockets;
 mod startup_files;
+mod systemd;
 mod tailnets;
 mod tls_files;
 mod turns;
@@ -62,6 +63,7 @@ use quorumscale_netmap::Hub;
 use quorumscale_settings::TailnetSettings;
 use quorumscale_util::boxed;
 use quorumscale_util::live::Live;
+use quorumscale_util::optional_calls::OptionalCall;
 use quorumscale_util::outbound::Outbound;
 use quorumscale_util::supervisor::{spawn_cancellable, spawn_until, supervised, supervised_until};
 
@@ -122,6 +124,9 @@ pub fn run(config: Config) -> LocalBoxFuture<'static, Result<(), StartError>> {
 /// Leaves a first start in `attempt` if it fails before it serves anyone.
 async fn serve(mut config: Config, attempt: &mut Option<Attempt>) -> Result<(), StartError> {
     log::start(&config.log);
+    if let calls @ [_, ..] = OptionalCall::fatal() {
+        tracing::info!(?calls, "skipping optional system calls that the seccomp filter forbids");
+    }
     let watchdog = watchdog::Watchdog::start().map_err(|e| StartError::new("watchdog", e))?;
     config.limits = listener_limiter::within_open_files(config.limits);
     let recorder = metrics::install().map_err(|e| StartError::new("metrics", e))?;
@@ -290,6 +295,7 @@ async fn serve(mut config: Config, attempt: &mut Option<Attempt>) -> Result<(), 
         replica = %cluster.id(), url = live.borrow().server_url.as_str(), listen = %config.listen_addr,
         "serving"
     );
+    systemd::report_ready();
 
     let signal = cluster.restart_requested().run_until_cancelled(signals.wait(&[&reload, &reload_certificate])).await;
     let signaled_at = tokio::time::Instant::now();

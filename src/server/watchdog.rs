@@ -6,10 +6,7 @@
 use super::deflector::Deflector;
 use quorumscale_util::boxed::SpawnBoxed;
 use quorumscale_util::process::end_stuck_process;
-use std::ffi::OsString;
 use std::io;
-use std::os::linux::net::SocketAddrExt;
-use std::os::unix::net::{SocketAddr, UnixDatagram};
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::Duration;
 use tokio::runtime::Handle;
@@ -44,14 +41,9 @@ impl Watchdog {
 }
 
 fn run(updates: &mpsc::Receiver<Watched>) {
-    let systemd = std::env::var_os("WATCHDOG_USEC").and(std::env::var_os("NOTIFY_SOCKET")).and_then(|path| {
-        notify_socket(path).inspect_err(|error| tracing::warn!(%error, "cannot use systemd's NOTIFY_SOCKET")).ok()
-    });
     let (mut watched, mut was_stalled) = (None, false);
     loop {
-        if let Some((socket, address)) = &systemd {
-            let _ = socket.send_to_addr(b"WATCHDOG=1", address);
-        }
+        super::systemd::feed_watchdog();
         match updates.recv_timeout(INTERVAL) {
             Ok(update) => watched = Some(update),
             Err(RecvTimeoutError::Disconnected) => return,
@@ -70,17 +62,6 @@ fn run(updates: &mpsc::Receiver<Watched>) {
             deflector.set(is_stalled);
         }
     }
-}
-
-/// See `sd_notify(3)`.
-fn notify_socket(path: OsString) -> io::Result<(UnixDatagram, SocketAddr)> {
-    let address = match path.as_encoded_bytes().strip_prefix(b"@") {
-        Some(name) => SocketAddr::from_abstract_name(name)?,
-        None => SocketAddr::from_pathname(path)?,
-    };
-    let socket = UnixDatagram::unbound()?;
-    socket.set_nonblocking(true)?;
-    Ok((socket, address))
 }
 
 /// Checks one runtime by giving it a task.

@@ -17,6 +17,7 @@ pub mod json_size;
 pub mod json_writer;
 pub mod live;
 pub mod opaque;
+pub mod optional_calls;
 pub mod outbound;
 pub mod process;
 pub mod processor;

@@ -1,5 +1,7 @@
 //! Importing a tailnet from Headscale is transparent to its clients.
 
+mod unit;
+
 use crate::support::{Cluster, Fleet, Settings, Tailscaled, Up, eventually, server_key};
 use quorumscale_tailcfg::PrivateKey;
 use serde_json::Value;

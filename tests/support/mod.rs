@@ -32,7 +32,7 @@ mod network;
 mod pebble;
 pub mod postgres;
 pub mod powerdns;
-mod preload;
+pub mod preload;
 mod process;
 mod programs;
 mod provider;

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 /// Compiles `tests/support/NAME.c` unless another test already has, and returns the library's path.
-pub(super) fn compile(name: &str) -> PathBuf {
+pub fn compile(name: &str) -> PathBuf {
     let source = format!("{}/tests/support/{name}.c", env!("CARGO_MANIFEST_DIR"));
     let mut hasher = DefaultHasher::new();
     std::fs::read(&source).expect("the source is readable").hash(&mut hasher);

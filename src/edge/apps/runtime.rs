@@ -22,7 +22,11 @@ pub fn handle() -> Handle {
 /// Gives Raft and the control plane about three times the share of a busy core that these threads get.
 #[cfg(target_os = "linux")]
 fn lower_priority(builder: &mut Builder) {
+    use quorumscale_util::optional_calls::OptionalCall;
     use rustix::process::{getpriority_process, setpriority_process};
+    if !OptionalCall::Setpriority.is_safe() {
+        return;
+    }
     // The value is absolute, because these threads start others, which inherit theirs.
     let Ok(niceness) = getpriority_process(None) else { return };
     builder.on_thread_start(move || _ = setpriority_process(None, niceness + 5));

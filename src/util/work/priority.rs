@@ -6,10 +6,15 @@ pub(super) fn lower_priority() {
     // Other systems would lower the priority of the whole process.
     #[cfg(target_os = "linux")]
     {
-        let _ = rustix::process::setpriority_process(None, 19);
+        use crate::optional_calls::OptionalCall;
+        if OptionalCall::Setpriority.is_safe() {
+            let _ = rustix::process::setpriority_process(None, 19);
+        }
         // Even at that priority, the thread would finish its time slice before one that has just woken up.
-        // SAFETY: the parameters are plain integers, and zero is the only priority that this policy accepts.
-        unsafe { libc::sched_setscheduler(0, libc::SCHED_IDLE, &std::mem::zeroed()) };
+        if OptionalCall::SchedSetscheduler.is_safe() {
+            // SAFETY: the parameters are plain integers, and zero is the only priority that this policy accepts.
+            unsafe { libc::sched_setscheduler(0, libc::SCHED_IDLE, &std::mem::zeroed()) };
+        }
     }
 }
 

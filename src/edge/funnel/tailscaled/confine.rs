@@ -2,6 +2,7 @@
 
 #![allow(unsafe_code)]
 
+use quorumscale_util::optional_calls::OptionalCall;
 use rustix::process::{Pid, Signal, geteuid, getpid, getppid, nice, set_parent_process_death_signal};
 use std::ffi::CStr;
 use std::io;
@@ -15,10 +16,13 @@ const NICENESS: i32 = 5;
 /// Makes the child run with a lower priority and fewer privileges, and die with the thread that spawns it.
 pub fn confine(command: &mut Command) {
     let parent = getpid();
+    let (may_yield, may_mount) = (OptionalCall::Setpriority.is_safe(), OptionalCall::Mount.is_safe());
     let restrict = move || {
-        let _ = nice(NICENESS);
+        if may_yield {
+            let _ = nice(NICENESS);
+        }
         clear_ambient_capabilities();
-        if geteuid().is_root() {
+        if may_mount && geteuid().is_root() {
             make_etc_read_only();
         }
         die_with(parent)
