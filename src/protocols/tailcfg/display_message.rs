@@ -54,6 +54,17 @@ impl ClientVersion {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ClientRelease(pub(crate) [u32; 3]);
 
+impl ClientRelease {
+    /// The first release with [`CapVer::MIN`](crate::CapVer::MIN).
+    pub const MIN: Self = Self([1, 80, 0]);
+
+    /// Returns the release in a client's version if it is too old to connect. Other implementations of the protocol
+    /// have their own numbers, which start at 0.
+    pub fn unsupported(version: &str) -> Option<Self> {
+        version.parse().ok().filter(|release| (Self([1, 0, 0])..Self::MIN).contains(release))
+    }
+}
+
 impl fmt::Display for ClientRelease {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let [major, minor, patch] = self.0;

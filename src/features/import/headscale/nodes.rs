@@ -8,7 +8,7 @@ use quorumscale_config::HeadscaleConfig;
 use quorumscale_state::{
     AuthKeyId, Endpoint, Node, NodeId, Owner, PreAuthKey, RegisterMethod, User, UserId, given_name_fault, label_of,
 };
-use quorumscale_tailcfg::{CapVer, DiscoKey, Hostinfo, MachineKey, NodeKey};
+use quorumscale_tailcfg::{CapVer, ClientRelease, DiscoKey, Hostinfo, MachineKey, NodeKey};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
 
@@ -42,6 +42,7 @@ pub fn read(
     let mut nodes: Vec<Node> = rows.into_iter().flatten().collect();
     reader.name(&mut nodes);
     reader.check_unique(&nodes);
+    nodes.iter().for_each(|node| reader.check_release(node));
     Ok(nodes)
 }
 
@@ -181,6 +182,17 @@ impl Reader<'_> {
             }
             node.renamed = !follows_hostname(&node.given_name, &node.hostinfo.hostname);
             taken.insert(node.given_name.clone());
+        }
+    }
+
+    fn check_release(&mut self, node: &Node) {
+        if let Some(release) = ClientRelease::unsupported(&node.hostinfo.ipn_version) {
+            self.report.note(format!(
+                "node {} ({:?}) runs Tailscale {release}, and cannot connect until it is updated to {} or later",
+                node.id,
+                node.given_name,
+                ClientRelease::MIN
+            ));
         }
     }
 

@@ -1,7 +1,8 @@
-//! Nodes that need an admin's attention because of how they connect: clones, and nodes that use a former `server_url`.
+//! Nodes that need an admin's attention because of how they connect: clones, nodes that use a former `server_url`, and
+//! imported nodes whose clients are too old.
 
 use crate::{Node, NodeId, SessionId, State};
-use quorumscale_tailcfg::NodeKey;
+use quorumscale_tailcfg::{CapVer, ClientRelease, NodeKey};
 use std::collections::BTreeSet;
 
 /// The number of nodes that a warning names.
@@ -38,16 +39,38 @@ impl State {
         let mut warnings =
             self.describe_warnings(self.names(clones.iter(), clones.len()), self.names(stayed.keys(), stayed.len()));
         warnings.extend(self.ssh_forwarding_warnings());
+        warnings.extend(self.old_client_warnings());
         warnings
     }
 
     /// Returns the warnings about one node.
     pub fn warnings_about(&self, node: &Node) -> Vec<String> {
         let name = || node.given_name.clone();
-        self.describe_warnings(
+        let mut warnings = self.describe_warnings(
             self.has_multiple_connections(node.id).then(name),
             self.key_on_former_url(node.id).map(|_| name()),
-        )
+        );
+        warnings.extend(self.has_old_client(node).then(|| describe_old_clients(&name())));
+        warnings
+    }
+
+    /// Returns a warning for each tailnet with imported nodes that the handshake rejects.
+    #[allow(clippy::disallowed_types, reason = "the cluster's operators must be able to warn their tenants")]
+    fn old_client_warnings(&self) -> impl Iterator<Item = String> {
+        let tailnets = crate::tailnets::AcrossTailnets::all_tailnets(self);
+        let warnings = tailnets.filter(|it| it.imported().is_some() && it.is_active()).filter_map(|state| {
+            let nodes: Vec<_> = state.nodes().filter(|node| state.has_old_client(node)).map(|node| node.id).collect();
+            let tailnet = state.tailnet().map(|tailnet| format!(" in tailnet {}", tailnet.name)).unwrap_or_default();
+            Some(describe_old_clients(&(state.names(nodes.iter(), nodes.len())? + &tailnet)))
+        });
+        warnings.take(NAMED)
+    }
+
+    /// An imported node has the lowest capability version until it connects.
+    fn has_old_client(&self, node: &Node) -> bool {
+        node.cap_ver == CapVer::MIN
+            && ClientRelease::unsupported(&node.hostinfo.ipn_version).is_some()
+            && !self.is_online(node.id)
     }
 
     /// Returns the warning about nodes that have not received the current policy, if there are any.
@@ -84,6 +107,13 @@ impl State {
             rest => Some(format!("{} and {rest} more", names.join(", "))),
         }
     }
+}
+
+fn describe_old_clients(names: &str) -> String {
+    format!(
+        "Tailscale is too old to connect on {names}. Update it to {} or later, or delete the node",
+        ClientRelease::MIN
+    )
 }
 
 pub(crate) fn is_https(url: &str) -> bool {
