@@ -7,6 +7,7 @@
 //! | `raft` | The handle to openraft, timeouts, elections and leadership transfers |
 //! | `write`, `read` | Writes through the leader, and linearizable reads |
 //! | [`tailnets`] | A handle for each hosted tailnet, with its own view, changes, key and write quota |
+//! | [`import_hold`] | Keeps a new cluster empty until Headscale's data is imported |
 //! | `feed` | The current view, and subscriptions to changes |
 //! | `store` | The log and the state in RocksDB. `store/install.rs` shows how a snapshot is installed |
 //! | `peer`, `wire` | gRPC over mutual TLS between replicas, and its messages |
@@ -36,6 +37,7 @@ mod fatal;
 mod feed;
 pub mod formation;
 mod health;
+pub mod import_hold;
 mod integrity;
 pub mod invite;
 pub mod journal;
@@ -114,6 +116,7 @@ struct RunningReplica {
     requires_record: OnceLock<()>,
     /// Clients are not accepted until this is canceled.
     startup_hold: OnceLock<CancellationToken>,
+    import_hold: import_hold::ImportHold,
     /// Deleted after the replica has stopped.
     #[cfg(any(test, feature = "testing"))]
     _data_dir: Option<tempfile::TempDir>,
@@ -125,6 +128,7 @@ impl RunningReplica {
             replica: Opaque::new(replica),
             requires_record: OnceLock::new(),
             startup_hold: OnceLock::new(),
+            import_hold: Default::default(),
             #[cfg(any(test, feature = "testing"))]
             _data_dir: None,
         }
@@ -213,6 +217,7 @@ impl Cluster {
     fn send(&self, envelope: Envelope, ctx: WriteContext) -> BoxFuture<'_, Result<Done, WriteError>> {
         Box::pin(async move {
             let started_at = tokio::time::Instant::now();
+            self.check_import_hold(&envelope.command)?;
             let permit = self.wait_for_quota(&envelope).await?;
             // Registrations are frequent, and cannot revoke a credential.
             let is_registration = matches!(envelope.command, Command::RegisterWithKey { .. });

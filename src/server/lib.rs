@@ -156,7 +156,7 @@ async fn serve(mut config: Config, attempt: &mut Option<Attempt>) -> Result<(), 
     }
     // No node may join before the names of the extra DNS records are reserved.
     let names_reserved = cluster.hold_clients();
-    predecessor::take_over(&config, &cluster, &stop).await?;
+    predecessor::take_over(&config, &cluster, had_data, &stop).await?;
     if let PolicySource::File(Some(path)) = &config.policy {
         policy_file::check_first(path, &cluster.view()).await?;
     }

@@ -1,20 +1,27 @@
 //! Takes over from Headscale when the server is started with its configuration and data.
+//!
+//! The server either imports the data, or admits no one for as long as there is evidence of data that it lacks.
 
+mod earlier_clients;
 mod import_marker;
+mod monitor;
 
 use super::StartError;
+use earlier_clients::EarlierClients;
 use import_marker::ImportMarker;
+use monitor::Monitor;
 use quorumscale_api::import::{self, MAX_IMPORT};
 use quorumscale_api::types::error_text::few;
 use quorumscale_api::types::{ImportRequest, PrivateKeyText};
-use quorumscale_cluster::{Cluster, Concern, has_data};
-use quorumscale_config::{Config, HeadscaleDatabase, Predecessor};
-use quorumscale_import::headscale::{self, Sources};
-use quorumscale_state::{PackedImport, State, Time};
+use quorumscale_cluster::import_hold::{is_empty, is_in_service};
+use quorumscale_cluster::{Cluster, has_data, import_noise_key};
+use quorumscale_config::{Config, HeadscaleDatabase, Predecessor, key};
+use quorumscale_import::headscale::{self, Found, ReadError, Sources};
+use quorumscale_state::PackedImport;
 use quorumscale_util::supervisor::spawn_cancellable;
-use rustix::process::{FlockType, fcntl_getlk};
-use std::path::{Path, PathBuf};
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::error::Error;
+use std::path::PathBuf;
+use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 
 const BOOTSTRAP_TIMEOUT: Duration = Duration::from_secs(30);
@@ -30,89 +37,135 @@ pub fn marker_path(config: &Config) -> Option<PathBuf> {
     Some(ImportMarker::of(&Predecessor::of(config)?)?.0)
 }
 
-/// Imports Headscale's database into an empty single server. In any other setup, warns while the tailnet is empty.
-pub async fn take_over(config: &Config, cluster: &Cluster, stop: &CancellationToken) -> Result<(), StartError> {
-    let Some(predecessor) = Predecessor::of(config) else { return Ok(()) };
-    let marker = ImportMarker::of(&predecessor);
-    if !is_empty(&cluster.view()) {
-        mark(marker.as_ref(), cluster);
-        warn(cluster, changed_since_import(config, &predecessor, &cluster.view()));
-        return Ok(());
-    }
-    let warn_while_empty = |reason: String| {
-        warn(cluster, Some(format!("the tailnet is empty, because Headscale's database {reason}")));
-        spawn_cancellable(stop, clear_warning(cluster.clone(), marker.clone()));
-        Ok(())
-    };
-    let has_key = predecessor.config.noise_private_key_path.as_deref().is_some_and(Path::exists);
-    let (database, is_in_use) = match &predecessor.config.database {
-        HeadscaleDatabase::Sqlite(Some(path)) if path.try_exists().unwrap_or(true) => {
-            (path.display().to_string(), is_locked(path))
+/// Imports Headscale's database into an empty single server, and starts to monitor it. `had_data` is false at the first
+/// start.
+pub async fn take_over(
+    config: &Config,
+    cluster: &Cluster,
+    had_data: bool,
+    stop: &CancellationToken,
+) -> Result<(), StartError> {
+    let clients = EarlierClients::new(&config.data_dir);
+    // Unless this run withholds the key too, it will be published.
+    let is_key_unpublished = clients.take_unpublished()? || !had_data;
+    let Some(takeover) = Takeover::of(config) else { return Ok(()) };
+    let mut found = Ok(Found::Nothing);
+    if is_empty(&cluster.view()) {
+        found = headscale::survey(&takeover.sources).await;
+        if takeover.is_in_place && !matches!(found, Ok(Found::Nothing | Found::Trace(_))) {
+            takeover.import(config, cluster, &found).await?;
+        } else if let Ok(Found::Nothing) = found {
+            tracing::info!("there is nothing to import from Headscale's database {}", takeover.database());
         }
-        HeadscaleDatabase::Sqlite(Some(path)) if has_key => {
-            let remedy = "If you are replacing Headscale, check the path and the mounts, and restart";
-            return warn_while_empty(format!(
-                "{} does not exist, although its Noise key does. {remedy}",
-                path.display()
-            ));
-        }
-        HeadscaleDatabase::Sqlite(_) => return Ok(()),
-        HeadscaleDatabase::Postgres(server) => (format!("{:?} in PostgreSQL", server.name), false),
-    };
-    let config_file = config.file.clone().unwrap_or_else(|| "config.yaml".into());
-    let command = format!(
-        "quorumscale -c {0} import headscale --headscale-config {0}",
-        quorumscale_util::shell::word(config_file.display())
-    );
-    if is_in_use || !predecessor.is_replaced_in_place {
-        let remedy = format!("Before clients connect here, stop Headscale and run \"{command}\"");
-        return warn_while_empty(format!("{database} has not been imported. {remedy}"));
     }
-    tracing::info!("importing Headscale's database {database}");
-    let sources = Sources {
-        config: predecessor.config,
-        config_file,
-        database: None,
-        noise_key: None,
-        policy: None,
-        without_policy: false,
-    };
-    let result = import(cluster, &sources, marker.as_ref(), config).await;
-    let Err(error) = result else {
-        mark(marker.as_ref(), cluster);
-        return Ok(());
-    };
-    let error = match error.downcast::<StartError>() {
-        Ok(repeated) => return Err(*repeated),
-        Err(error) => error,
-    };
-    let reason = format!(
-        "{error}\nHeadscale's data is unchanged. Fix this and start again. To import it manually instead, start the server \
-         with QUORUMSCALE_IMPORT_ON_START=false, and run this, with any flag named above:\n  {command}"
-    );
-    Err(StartError::new(format!("cannot import Headscale's database {database}"), reason))
+    let may_have_clients = takeover.is_in_place && takeover.has_noise_key && matches!(found, Ok(Found::Nothing));
+    if may_have_clients && is_key_unpublished && !is_in_service(&cluster.view()) {
+        spawn_cancellable(stop, clients.clone().listen(cluster)?);
+    }
+    let monitor = Monitor::start(takeover, cluster.clone(), clients, found);
+    spawn_cancellable(stop, monitor.run());
+    Ok(())
 }
 
-async fn import(
-    cluster: &Cluster,
-    sources: &Sources,
-    marker: Option<&ImportMarker>,
-    config: &Config,
-) -> Result<(), Box<dyn std::error::Error>> {
-    let is_ready = async {
-        while cluster.noise_key().is_none() || cluster.linearizable().await.is_err() {
-            tokio::time::sleep(Duration::from_millis(20)).await;
+/// The Headscale installation that the configuration names, and this server's intentions for it.
+struct Takeover {
+    sources: Sources,
+    data_dir: PathBuf,
+    marker: Option<ImportMarker>,
+    /// Whether the server imports automatically.
+    is_in_place: bool,
+    /// False if `import_on_start` is off.
+    is_wanted: bool,
+    has_noise_key: bool,
+}
+
+impl Takeover {
+    fn of(config: &Config) -> Option<Self> {
+        let predecessor = Predecessor::of(config)?;
+        let noise_key = config.noise_private_key_path.as_deref().and_then(|path| import_noise_key(path).ok()?);
+        Some(Self {
+            data_dir: config.data_dir.clone(),
+            marker: ImportMarker::of(&predecessor),
+            is_in_place: predecessor.is_replaced_in_place,
+            is_wanted: config.get(key::IMPORT_ON_START),
+            has_noise_key: noise_key.is_some(),
+            sources: Sources {
+                config: predecessor.config,
+                config_file: config.file.clone().unwrap_or_else(|| "config.yaml".into()),
+                database: None,
+                noise_key: None,
+                policy: None,
+                without_policy: false,
+            },
+        })
+    }
+
+    /// Names the database in messages.
+    fn database(&self) -> String {
+        match &self.sources.config.database {
+            HeadscaleDatabase::Sqlite(path) => path.clone().unwrap_or_default().display().to_string(),
+            HeadscaleDatabase::Postgres(server) => format!("{:?} in PostgreSQL", server.name),
         }
-    };
-    tokio::time::timeout(BOOTSTRAP_TIMEOUT, is_ready).await.map_err(|_| "the server's own storage is not ready")?;
-    // After a crash, the log can be ahead of the state that the server started with.
-    if !is_empty(&cluster.view()) {
-        return Ok(());
     }
-    if let Some(marker) = marker {
-        marker.check_absent(config)?;
-        marker.check_writable()?;
+
+    /// Returns the command that imports manually.
+    fn command(&self) -> String {
+        let file = quorumscale_util::shell::word(self.sources.config_file.display());
+        format!("quorumscale -c {file} import headscale --headscale-config {file}")
     }
+
+    async fn import(
+        &self,
+        config: &Config,
+        cluster: &Cluster,
+        found: &Result<Found, ReadError>,
+    ) -> Result<(), StartError> {
+        tracing::info!("importing Headscale's database {}", self.database());
+        let Err(error) = self.try_import(config, cluster, found).await else { return Ok(()) };
+        let error = match error.downcast::<StartError>() {
+            Ok(repeated) => return Err(*repeated),
+            Err(error) => error,
+        };
+        let reason = format!(
+            "{error}\nHeadscale's data is unchanged. Fix this and start again. To import it manually instead, start the \
+             server with QUORUMSCALE_IMPORT_ON_START=false, and run this, with any flag named above:\n  {}",
+            self.command()
+        );
+        Err(StartError::new(format!("cannot import Headscale's database {}", self.database()), reason))
+    }
+
+    async fn try_import(
+        &self,
+        config: &Config,
+        cluster: &Cluster,
+        found: &Result<Found, ReadError>,
+    ) -> Result<(), Box<dyn Error>> {
+        let is_ready = async {
+            while cluster.noise_key().is_none() || cluster.linearizable().await.is_err() {
+                tokio::time::sleep(Duration::from_millis(20)).await;
+            }
+        };
+        let not_ready = "the server's own storage is not ready";
+        tokio::time::timeout(BOOTSTRAP_TIMEOUT, is_ready).await.map_err(|_| not_ready)?;
+        // After a crash, the log can be ahead of the state that the server started with.
+        if !is_empty(&cluster.view()) {
+            return Ok(());
+        }
+        self.marker.iter().try_for_each(|marker| marker.check_absent(config))?;
+        let Found::Database(summary) = found.as_ref().map_err(ToString::to_string)? else { return Ok(()) };
+        if summary.is_in_use {
+            return Err("Headscale is still running, and its later changes would be lost: stop it".into());
+        }
+        self.marker.iter().try_for_each(ImportMarker::check_writable)?;
+        apply(cluster, &self.sources).await?;
+        if let (Some(marker), Some(imported)) = (&self.marker, cluster.view().imported()) {
+            marker.write(imported.at, Some(&summary.digest));
+        }
+        Ok(())
+    }
+}
+
+async fn apply(cluster: &Cluster, sources: &Sources) -> Result<(), Box<dyn Error>> {
     let data = headscale::read(sources).await?;
     if !data.report.problems.is_empty() {
         return Err(few(&data.report.problems, "; ").into());
@@ -133,55 +186,4 @@ async fn import(
         data.import.source
     );
     Ok(())
-}
-
-fn mark(marker: Option<&ImportMarker>, cluster: &Cluster) {
-    if let (Some(marker), Some(imported)) = (marker, cluster.view().imported()) {
-        marker.write(imported.at);
-    }
-}
-
-fn warn(cluster: &Cluster, warning: Option<String>) {
-    cluster.report(Concern::NotImported, warning.inspect(|warning| tracing::warn!("{warning}")));
-}
-
-/// Returns a warning if Headscale has run again since the import, as it does during a rollback.
-fn changed_since_import(config: &Config, predecessor: &Predecessor, state: &State) -> Option<String> {
-    let HeadscaleDatabase::Sqlite(Some(path)) = &predecessor.config.database else { return None };
-    let (path, imported) = (path.display(), state.imported().filter(|_| predecessor.is_replaced_in_place)?.at);
-    (last_change(&predecessor.config.database)? > UNIX_EPOCH + imported.since(Time(0))).then(|| {
-        format!(
-            "Headscale's database {path} has changed since its import at {imported}, and this server lacks those changes. \
-             To import it again, stop the server, move \"store\" and \"snapshots\" out of {}, and delete {path}{}. To keep \
-             this server's data instead, set import_on_start to false",
-            config.data_dir.display(),
-            import_marker::SUFFIX
-        )
-    })
-}
-
-/// Returns when Headscale last wrote to its database, which is known only for SQLite.
-fn last_change(database: &HeadscaleDatabase) -> Option<SystemTime> {
-    let HeadscaleDatabase::Sqlite(Some(path)) = database else { return None };
-    let path = path.display();
-    let files = ["", "-wal"].into_iter().filter_map(|suffix| std::fs::metadata(format!("{path}{suffix}")).ok());
-    files.filter(|file| file.len() > 0).filter_map(|file| file.modified().ok()).max()
-}
-
-fn is_empty(state: &State) -> bool {
-    let has_records = state.users().next().is_some() || state.pre_auth_keys().next().is_some();
-    !has_records && state.node_count() + state.service_count() == 0 && state.imported().is_none() && !state.has_hosted()
-}
-
-/// Returns true if another process has the database open. In WAL mode, which is Headscale's default, it holds a lock.
-fn is_locked(database: &Path) -> bool {
-    std::fs::File::open(database)
-        .is_ok_and(|file| matches!(fcntl_getlk(file, &FlockType::WriteLock.into()), Ok(Some(_))))
-}
-
-async fn clear_warning(cluster: Cluster, marker: Option<ImportMarker>) {
-    _ = cluster.applied().wait_for(|_| !is_empty(&cluster.view())).await;
-    mark(marker.as_ref(), &cluster);
-    cluster.report(Concern::NotImported, None);
-    std::future::pending().await
 }

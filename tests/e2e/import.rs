@@ -1,5 +1,6 @@
 //! Importing a tailnet from Headscale is transparent to its clients.
 
+mod in_place;
 mod unit;
 
 use crate::support::{Cluster, Fleet, Settings, Tailscaled, Up, eventually, server_key};
@@ -145,12 +146,12 @@ async fn first_start_imports_or_explains_why_not() {
     std::fs::remove_file(initial).unwrap();
     cluster.reconfigure(1, &no_relay, relay);
 
-    let running = rusqlite::Connection::open(&database).unwrap();
-    running.pragma_update(None, "journal_mode", "wal").unwrap();
-    running.query_row("SELECT count(*) FROM nodes", [], |_| Ok(())).unwrap();
+    // Headscale 0.30 holds this lock while it runs.
+    let running = std::fs::File::create(keys.path().join("db.sqlite.lock")).unwrap();
+    running.lock().unwrap();
     cluster.start_replica(1);
-    cluster.status_contains(1, "has not been imported", true).await;
-    cluster.stop(1).await;
+    let error = cluster.wait_for_failure(1).await;
+    assert!(error.contains("Headscale is still running"), "{error}");
     drop(running);
 
     let bytes = std::fs::read(&database).unwrap();

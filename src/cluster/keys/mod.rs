@@ -176,12 +176,15 @@ pub(super) fn derive(key: &[u8; 32], label: &str, input: &[u8]) -> [u8; 32] {
     output
 }
 
-/// Reads a Headscale key file (`privkey:` followed by hex digits). Returns `None` if the file doesn't exist.
+/// Reads a Headscale key file (`privkey:` followed by hex digits). Returns `None` if the file doesn't exist or is
+/// a placeholder: an empty file, or the empty directory that Docker creates for a missing one.
 pub fn import_noise_key(path: &Path) -> Result<Option<PrivateKey>, KeysError> {
     let error = |reason: String| KeysError::Import { path: path.to_owned(), reason };
     let text = match quorumscale_util::text_file::read(path) {
+        Ok(text) if text.trim().is_empty() => return Ok(None),
         Ok(text) => Sensitive::new(text),
         Err(e) if e.kind() == std::io::ErrorKind::NotFound => return Ok(None),
+        Err(_) if path.read_dir().is_ok_and(|mut entries| entries.next().is_none()) => return Ok(None),
         Err(e) => return Err(error(e.to_string())),
     };
     text.parse().map(Some).map_err(|e: quorumscale_tailcfg::KeyParseError| error(e.to_string()))

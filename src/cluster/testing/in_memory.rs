@@ -29,6 +29,7 @@ impl Cluster {
             replica: Arc::new(RunningReplica {
                 replica: crate::Opaque::new(replica),
                 startup_hold: Default::default(),
+                import_hold: Default::default(),
                 requires_record: Default::default(),
                 _data_dir: Some(data_dir),
             }),

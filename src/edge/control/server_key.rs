@@ -23,7 +23,7 @@ pub(super) struct Parameters {
 #[serde(rename_all = "camelCase")]
 struct ServerPublicKeys {
     legacy_public_key: String,
-    public_key: String,
+    public_key: Option<String>,
 }
 
 /// Returns the public keys. Errors use Headscale's wording. The keys never change, so this works without a quorum.
@@ -44,6 +44,11 @@ pub(super) async fn get(
     if version < FIRST_NOISE_VERSION {
         return StatusCode::OK.into_response();
     }
+    // The server's own probes must not publish the key. Anyone who poses as one only receives less.
+    let is_probe = headers.get(header::USER_AGENT).is_some_and(|agent| agent == "quorumscale-probe");
+    if !is_probe {
+        shared.cluster.request_noise_key().await;
+    }
     let view = shared.cluster.view();
     let Some(keys) = view.server_keys() else {
         let text = "the cluster is not initialized yet: try again in a moment";
@@ -53,7 +58,7 @@ pub(super) async fn get(
     let identity = succession::identity(&shared.cluster).map(|identity| [(succession::IDENTITY_HEADER, identity)]);
     let keys = Json(ServerPublicKeys {
         legacy_public_key: keys.legacy_public.to_string(),
-        public_key: keys.noise_public.to_string(),
+        public_key: (!shared.cluster.withholds_noise_key()).then(|| keys.noise_public.to_string()),
     });
     (claims, identity, keys).into_response()
 }

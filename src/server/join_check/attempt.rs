@@ -100,11 +100,12 @@ impl Attempt<'_> {
         let body = Limited::new(body, MAX_KEY_RESPONSE).collect().await.unwrap_or_default().to_bytes();
         let keys: serde_json::Value = serde_json::from_slice(&body).unwrap_or_default();
         // The previous release doesn't send the header.
-        let is_other_copy =
-            head.headers.get(IDENTITY_HEADER).is_some_and(|it| it.as_bytes() != self.identity.as_bytes());
+        let is_this_copy = head.headers.get(IDENTITY_HEADER).map(|it| it.as_bytes() == self.identity.as_bytes());
         match keys["publicKey"].as_str() == Some(&self.server_key.to_string()) {
-            true if is_other_copy => Err(Failure::OtherCopy),
+            true if is_this_copy == Some(false) => Err(Failure::OtherCopy),
             true => Ok(certificates),
+            // Probes don't receive a key that is still unpublished. The handshake verifies it.
+            false if is_this_copy == Some(true) && keys["publicKey"].is_null() => Ok(certificates),
             false => Err(unreachable("another server responds there")),
         }
     }

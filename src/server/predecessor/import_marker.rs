@@ -9,7 +9,8 @@ use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
 /// The marker's name is that of the SQLite database, or with PostgreSQL of the Noise key, followed by this.
-pub const SUFFIX: &str = ".imported";
+const SUFFIX: &str = ".imported";
+const DIGEST_LABEL: &str = "Digest: ";
 
 /// A file that prevents a second automatic import.
 #[derive(Clone)]
@@ -54,14 +55,20 @@ impl ImportMarker {
         })
     }
 
+    /// Returns the digest of the database that was imported, if it is known.
+    pub fn digest(&self) -> Option<String> {
+        std::fs::read_to_string(&self.0).ok()?.lines().find_map(|line| line.strip_prefix(DIGEST_LABEL)).map(Into::into)
+    }
+
     /// Creates the file unless it exists.
-    pub fn write(&self, imported: Time) {
+    pub fn write(&self, imported: Time, digest: Option<&str>) {
         if self.0.exists() {
             return;
         }
         let written = || -> io::Result<()> {
             let mut file = File::create(&self.0)?;
             writeln!(file, "Quorumscale imported Headscale's data at {imported}. This file prevents a second import.")?;
+            digest.iter().try_for_each(|digest| writeln!(file, "{DIGEST_LABEL}{digest}"))?;
             file.sync_all()?;
             File::open(self.directory())?.sync_all()
         };

@@ -61,6 +61,7 @@ struct Auth {
 
 impl Dispatcher {
     pub fn handle(self: &Arc<Self>, peer: ClientMachine, mut request: Request<Bytes>) -> BoxFuture<'static, Response> {
+        self.cluster.observe_client(peer.ip);
         let address = take_address(&mut request);
         if let Err(error) = json_size::check(request.body(), super::request_limiter::max_values(request.uri().path())) {
             return std::future::ready((StatusCode::PAYLOAD_TOO_LARGE, format!("{error}\n")).into_response()).boxed();

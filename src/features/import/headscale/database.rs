@@ -1,21 +1,29 @@
 //! The contents and schema of a Headscale database, independent of the storage backend.
 
 use super::row::{Row, Value, ValueError};
+use quorumscale_state::Time;
+use sha2::{Digest, Sha256};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 /// The tables to read, if they exist.
-pub const TABLES: [&str; 9] = [
+pub const TABLES: [&str; 11] = [
     CREDENTIALS,
     "users",
     "pre_auth_keys",
     "api_keys",
     "nodes",
     "policies",
-    "database_versions",
+    VERSIONS,
     "oauth_clients",
     "oauth_access_tokens",
+    // The nodes and users of early releases, which are not supported but must not pass for empty.
+    "machines",
+    "namespaces",
 ];
+
+/// The only table that has a row in a new database.
+const VERSIONS: &str = "database_versions";
 
 /// The table that holds all keys as of release 0.30.
 const CREDENTIALS: &str = "credentials";
@@ -63,6 +71,13 @@ pub enum DatabaseError {
         path.display()
     )]
     Sqlite { path: PathBuf, reason: String },
+    /// The database has a rollback journal that only a writer can apply.
+    #[error(
+        "{} has an unfinished transaction: stop Headscale, and run \"sqlite3 FILE .tables\" as the file's owner to roll \
+         it back",
+        path.display()
+    )]
+    Unfinished { path: PathBuf },
     /// The file is damaged.
     #[error("{} is damaged: {reason}; restore it from a backup, or repair it with \"sqlite3 FILE .recover\"", path.display())]
     Damaged { path: PathBuf, reason: String },
@@ -80,7 +95,22 @@ pub enum DatabaseError {
     Value { origin: String, table: &'static str, id: i64, error: ValueError },
 }
 
-/// A consistent snapshot of Headscale's tables.
+/// The tables as they were at one moment, in any schema.
+pub struct Snapshot {
+    /// The file path or server description to show in messages.
+    pub origin: String,
+    pub tables: BTreeMap<&'static str, Table>,
+    /// True if Headscale is known to be running.
+    pub is_in_use: bool,
+}
+
+impl Snapshot {
+    pub fn has_records(&self) -> bool {
+        self.tables.iter().any(|(name, table)| *name != VERSIONS && !table.rows.is_empty())
+    }
+}
+
+/// A [`Snapshot`] with a supported schema.
 pub struct Database {
     /// The file path or server description to show in messages.
     origin: String,
@@ -120,7 +150,7 @@ impl Table {
 
 impl Database {
     /// Creates a database from its tables and validates them against Headscale's schema.
-    pub fn new(origin: String, mut tables: BTreeMap<&'static str, Table>) -> Result<Self, DatabaseError> {
+    pub fn new(Snapshot { origin, mut tables, .. }: Snapshot) -> Result<Self, DatabaseError> {
         let is_0_30 = tables.contains_key(CREDENTIALS);
         let keys: &[(&str, &[&str])] = if is_0_30 { &CREDENTIAL_COLUMNS } else { &KEYS };
         for (name, needed) in keys.iter().chain(&REQUIRED_COLUMNS).copied() {
@@ -152,7 +182,7 @@ impl Database {
 
     /// Returns true if the database was written by release 0.28, which does not record its version.
     pub fn is_0_28(&self) -> bool {
-        !self.tables.contains_key("database_versions")
+        !self.tables.contains_key(VERSIONS)
     }
 
     /// Returns the release that last wrote the database, for example `Headscale 0.29.2`.
@@ -160,9 +190,42 @@ impl Database {
         if self.is_0_28() {
             return Ok("Headscale 0.28".into());
         }
-        let versions = self.rows("database_versions", |row| row.text("version"))?;
+        let versions = self.rows(VERSIONS, |row| row.text("version"))?;
         let version = versions.first().map_or("of an unknown release", String::as_str);
         Ok(format!("Headscale {}", version.trim_start_matches('v')))
+    }
+
+    /// Returns a hash of all records. It is stored, so it must not change between releases.
+    pub fn digest(&self) -> String {
+        let mut hash = Sha256::new();
+        for (name, table, values) in self.records() {
+            hash.update(name);
+            for (column, value) in table.columns.iter().zip(values) {
+                match value {
+                    Value::Null => {}
+                    Value::Number(number) => hash.update(format!(" {column}={number}")),
+                    Value::Bytes(bytes) => {
+                        hash.update(format!(" {column}:{}:", bytes.len()));
+                        hash.update(bytes);
+                    }
+                }
+            }
+        }
+        hex::encode(hash.finalize())
+    }
+
+    /// Returns the latest time at which a record was created, updated or used.
+    pub fn last_change(&self) -> Option<Time> {
+        let times = self.records().flat_map(|(_, table, values)| {
+            let row = Row::new(&table.columns, values);
+            ["created_at", "updated_at", "last_seen"].map(|column| row.time(column).ok().flatten())
+        });
+        times.flatten().max()
+    }
+
+    fn records(&self) -> impl Iterator<Item = (&str, &Table, &[Value])> {
+        let tables = self.tables.iter().filter(|(name, _)| **name != VERSIONS);
+        tables.flat_map(|(name, table)| table.rows.iter().map(move |values| (*name, table, values.as_slice())))
     }
 
     /// Returns the number of rows in a table, or 0 if it does not exist.

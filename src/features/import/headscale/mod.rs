@@ -7,6 +7,7 @@
 //! | `row.rs` | parses column values |
 //! | `users.rs`, `keys.rs`, `nodes.rs` | convert rows to records |
 //! | `files.rs` | the Noise key and the policy |
+//! | `survey.rs` | distinguishes data from placeholders |
 //!
 //! # Imported data
 //!
@@ -32,6 +33,7 @@ mod postgres;
 mod postgres_connection;
 mod row;
 mod sqlite;
+mod survey;
 #[cfg(test)]
 mod tests;
 mod users;
@@ -43,6 +45,7 @@ use quorumscale_config::{HeadscaleConfig, HeadscaleDatabase};
 use quorumscale_state::{Import, LastNumbers, Settings};
 use quorumscale_tailcfg::{MachineKey, PrivateKey};
 use std::path::{Path, PathBuf};
+pub use survey::{Found, Summary, survey};
 
 /// The locations of Headscale's data.
 #[derive(Clone, Debug)]
@@ -110,7 +113,7 @@ pub async fn read(sources: &Sources) -> Result<HeadscaleData, ReadError> {
     let mut report = ImportReport::default();
     let (database, origin) = match locate(sources)? {
         DataLocation::File(path) => {
-            let database = sqlite::read(&path)?;
+            let database = Database::new(sqlite::read(&path)?)?;
             let path = path.display().to_string();
             if sqlite::has_write_ahead_log(path.as_ref()) {
                 report.note(format!(
@@ -121,7 +124,7 @@ pub async fn read(sources: &Sources) -> Result<HeadscaleData, ReadError> {
             (database, path)
         }
         DataLocation::Server(server) => {
-            let database = postgres::read(&server).await?;
+            let database = Database::new(postgres::read(&server).await?)?;
             report.note("if Headscale is still running, stop it: later changes will not be imported".into());
             (database, postgres::describe(&server))
         }

@@ -1,6 +1,6 @@
 //! Reads a consistent snapshot of a PostgreSQL database without modifying it.
 
-use super::database::{Database, DatabaseError, TABLES, Table};
+use super::database::{DatabaseError, Snapshot, TABLES, Table};
 use super::postgres_connection::{Failure, connect};
 use super::row::Value;
 use quorumscale_config::HeadscalePostgres;
@@ -18,6 +18,11 @@ const BEGIN: &str = "BEGIN ISOLATION LEVEL REPEATABLE READ, READ ONLY; \
 
 const COLUMNS: &str = "SELECT table_name, column_name, data_type FROM information_schema.columns \
                        WHERE table_schema = current_schema() ORDER BY ordinal_position";
+
+/// Finds the advisory lock that Headscale 0.30 holds while it runs. Its key is "headsca" in ASCII.
+const SERVER_LOCK: &str = "SELECT 1 FROM pg_locks JOIN pg_database ON pg_database.oid = database \
+                           WHERE datname = current_database() AND locktype = 'advisory' \
+                           AND ((classid::bigint << 32) | objid::bigint) = x'0068656164736361'::bigint";
 
 /// Returns true if `text` is a PostgreSQL URL rather than a file path.
 pub fn is_url(text: &str) -> bool {
@@ -75,17 +80,18 @@ pub fn describe(server: &Config) -> String {
 }
 
 /// Reads all tables.
-pub async fn read(server: &Config) -> Result<Database, DatabaseError> {
+pub async fn read(server: &Config) -> Result<Snapshot, DatabaseError> {
     let origin = describe(server);
     let failed = |reason: String| DatabaseError::Postgres { origin: origin.clone(), reason };
-    let tables = match tokio::time::timeout(READ_TIMEOUT, tables(server)).await {
+    let (tables, is_in_use) = match tokio::time::timeout(READ_TIMEOUT, tables(server)).await {
         Ok(tables) => tables.map_err(|error| failed(explain(&*error)))?,
         Err(_) => return Err(failed(format!("the server did not respond within {} seconds", READ_TIMEOUT.as_secs()))),
     };
-    Database::new(origin, tables)
+    Ok(Snapshot { origin, tables, is_in_use })
 }
 
-async fn tables(server: &Config) -> Result<BTreeMap<&'static str, Table>, Failure> {
+/// Returns the tables, and whether Headscale holds its lock.
+async fn tables(server: &Config) -> Result<(BTreeMap<&'static str, Table>, bool), Failure> {
     let client = connect(server).await?;
     client.batch_execute(BEGIN).await?;
     let columns = rows(&client, COLUMNS).await?;
@@ -98,7 +104,7 @@ async fn tables(server: &Config) -> Result<BTreeMap<&'static str, Table>, Failur
             tables.insert(name, table(&client, name, columns).await?);
         }
     }
-    Ok(tables)
+    Ok((tables, !rows(&client, SERVER_LOCK).await?.is_empty()))
 }
 
 async fn table(client: &Client, name: &str, columns: Vec<(String, Type)>) -> Result<Table, Error> {

@@ -1,17 +1,28 @@
 //! Reads a SQLite database without modifying it.
 
-use super::database::{Database, DatabaseError, TABLES, Table};
+use super::database::{DatabaseError, Snapshot, TABLES, Table};
 use super::row::Value;
 use rusqlite::types::ValueRef;
 use rusqlite::{Connection, OpenFlags, OptionalExtension};
+use rustix::process::{FlockType, fcntl_getlk};
 use std::collections::BTreeMap;
+use std::fs::{File, TryLockError};
 use std::path::{Path, PathBuf};
 
 /// Checks the integrity of the database file and reads its tables.
-pub fn read(path: &Path) -> Result<Database, DatabaseError> {
-    let of_file = |source| DatabaseError::File { path: path.to_owned(), source };
-    std::fs::File::open(path).map_err(of_file)?;
+pub fn read(path: &Path) -> Result<Snapshot, DatabaseError> {
+    let (origin, of_file) =
+        (path.display().to_string(), |source| DatabaseError::File { path: path.to_owned(), source });
+    let file = File::open(path).map_err(of_file)?;
+    // SQLite would delete the write-ahead log of an empty file.
+    if file.metadata().map_err(of_file)?.len() == 0 {
+        return Ok(Snapshot { origin, tables: BTreeMap::new(), is_in_use: false });
+    }
+    let is_in_use = has_server_lock(path) || is_open_in_headscale(file);
     let reader = match Reader::begin(path, false) {
+        Err(_) if has_content(&beside(path, "-journal")) => {
+            return Err(DatabaseError::Unfinished { path: path.to_owned() });
+        }
         // In a read-only directory, SQLite can still open the file if it is marked immutable.
         Err(_) if !has_write_ahead_log(path) => Reader::begin(path, true),
         opened => opened,
@@ -23,14 +34,44 @@ pub fn read(path: &Path) -> Result<Database, DatabaseError> {
         let table = reader.table(name).map_err(|error| reader.failed(&error))?;
         tables.extend(table.map(|table| (name, table)));
     }
-    Database::new(path.display().to_string(), tables)
+    Ok(Snapshot { origin, tables, is_in_use })
 }
 
 /// Returns true if the database has a non-empty write-ahead log.
 pub fn has_write_ahead_log(path: &Path) -> bool {
+    has_content(&beside(path, "-wal"))
+}
+
+/// Returns true if an arbitrary file is a Headscale database with users or nodes. Creates no files next to it.
+pub fn is_from_headscale(path: &Path) -> bool {
+    let Some(reader) = has_content(path).then(|| Reader::begin(path, true).ok()).flatten() else { return false };
+    let has_rows = |table| reader.connection.query_row(&format!("SELECT 1 FROM {table}"), [], |_| Ok(())).is_ok();
+    let has_any = |tables: [&str; 2]| tables.into_iter().any(|table| reader.has(table).unwrap_or(false));
+    has_any(["pre_auth_keys", "credentials"])
+        && has_any(["nodes", "machines"])
+        && ["users", "nodes", "machines"].into_iter().any(has_rows)
+}
+
+/// Returns true if Headscale 0.30 is running.
+fn has_server_lock(path: &Path) -> bool {
+    File::open(beside(path, ".lock")).is_ok_and(|file| matches!(file.try_lock_shared(), Err(TryLockError::WouldBlock)))
+}
+
+/// Recognizes earlier releases, which take the same lock as any reader, by the name of the process.
+fn is_open_in_headscale(database: File) -> bool {
+    let holder = fcntl_getlk(database, &FlockType::WriteLock.into()).ok().flatten().and_then(|lock| lock.pid);
+    let name = holder.and_then(|pid| std::fs::read_to_string(format!("/proc/{}/comm", pid.as_raw_nonzero())).ok());
+    name.is_some_and(|name| name.trim_end() == "headscale")
+}
+
+fn beside(path: &Path, suffix: &str) -> PathBuf {
     let mut name = path.as_os_str().to_owned();
-    name.push("-wal");
-    std::fs::metadata(name).is_ok_and(|log| log.len() > 0)
+    name.push(suffix);
+    name.into()
+}
+
+fn has_content(path: &Path) -> bool {
+    path.metadata().is_ok_and(|file| file.is_file() && file.len() > 0)
 }
 
 struct Reader {

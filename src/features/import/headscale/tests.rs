@@ -404,6 +404,96 @@ fn unsupported_databases_fail_with_hint() {
 }
 
 #[test]
+fn clients_that_are_too_old_are_named() {
+    for (version, is_named) in [("1.78.3-t0123", true), ("1.80.0", false), ("0.3.1", false), ("", false)] {
+        let update = format!(r#"UPDATE nodes SET host_info = '{{"IPNVersion": "{version}"}}' WHERE id = 7"#);
+        let notes = found(&installation(Release::V28, &format!("{};{update}", usual()), "")).report.notes;
+        let is_warning = |note: &String| note.starts_with("node 7") && note.contains("updated to 1.80.0");
+        assert_eq!(notes.iter().any(is_warning), is_named, "{version}: {notes:?}");
+    }
+}
+
+#[test]
+fn unfinished_transaction_is_never_read() {
+    let (running, crashed) = (installation(Release::V28, &usual(), ""), installation(Release::V28, "", ""));
+    let writer = rusqlite::Connection::open(running.path().join("db.sqlite")).unwrap();
+    writer.execute_batch("BEGIN; DELETE FROM nodes").unwrap();
+    writer.cache_flush().unwrap();
+    for name in ["db.sqlite", "db.sqlite-journal"] {
+        std::fs::copy(running.path().join(name), crashed.path().join(name)).unwrap();
+    }
+    assert!(read(crashed.path()).unwrap_err().to_string().contains("unfinished transaction"));
+}
+
+/// Runs a shell script in the directory of an installation, and surveys the result.
+fn survey_after(rows: &str, script: &str) -> (tempfile::TempDir, Result<Found, ReadError>) {
+    let dir = installation(Release::V28, rows, "");
+    assert!(std::process::Command::new("sh").args(["-ec", script]).current_dir(dir.path()).status().unwrap().success());
+    let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
+    let found = runtime.block_on(survey(&sources(dir.path())));
+    (dir, found)
+}
+
+#[test]
+fn placeholders_are_not_data() {
+    let litestream =
+        "PRAGMA journal_mode = wal; CREATE TABLE _litestream_seq(seq); INSERT INTO _litestream_seq VALUES (1)";
+    let other_program = "DROP TABLE nodes; DROP TABLE pre_auth_keys; INSERT INTO users(name) VALUES ('admin')";
+    for (rows, script) in [
+        ("", "rm db.sqlite"),
+        ("", "rm db.sqlite; touch db.sqlite db.sqlite-wal db.sqlite-shm db.sqlite.lock .gitkeep"),
+        ("", "rm db.sqlite; mkdir db.sqlite lost+found cache .db.sqlite-litestream"),
+        ("", "rm db.sqlite; mkdir -p db.sqlite/lost+found; echo key >derp_server_private.key; mkfifo pipe"),
+        ("", "rm db.sqlite; ln -s /dev/null db.sqlite"),
+        ("", "true"),
+        ("ALTER TABLE nodes DROP COLUMN approved_routes", "true"),
+        (litestream, "mkdir -p .db.sqlite-litestream/ltx"),
+        (other_program, "mv db.sqlite hp_persist.db"),
+    ] {
+        assert_eq!(survey_after(rows, script).1.unwrap(), Found::Nothing, "{rows}: {script}");
+    }
+}
+
+#[test]
+fn missing_database_leaves_traces() {
+    for (script, trace) in [
+        ("mv db.sqlite db.sqlite-wal", "db.sqlite-wal"),
+        (": >db.sqlite; echo frames >db.sqlite-wal", "db.sqlite-wal"),
+        ("rm db.sqlite; mkdir -p .db.sqlite-litestream/ltx", ".db.sqlite-litestream"),
+        ("gzip db.sqlite", "db.sqlite.gz"),
+        ("mv db.sqlite headscale.sqlite3; touch db.sqlite", "headscale.sqlite3"),
+        ("mv db.sqlite moved; mkdir db.sqlite; mv moved db.sqlite/db.sqlite", "db.sqlite/db.sqlite"),
+    ] {
+        let (dir, found) = survey_after(&usual(), script);
+        assert_eq!(found.unwrap(), Found::Trace(dir.path().join(trace)), "{script}");
+        assert!(dir.path().join(trace).exists(), "{script}");
+    }
+}
+
+#[test]
+fn unreadable_database_is_not_a_placeholder() {
+    for (rows, script) in [
+        ("", "echo 'this is a text file, not a SQLite database' >db.sqlite"),
+        ("", "rm db.sqlite; ln -s unmounted/db.sqlite db.sqlite"),
+        ("DROP TABLE nodes; CREATE TABLE machines(id); INSERT INTO machines VALUES (1)", "true"),
+    ] {
+        assert!(survey_after(rows, script).1.is_err(), "{rows}: {script}");
+    }
+}
+
+#[test]
+fn digest_covers_only_records() {
+    let digest = |change: &str| match survey_after(&format!("{};{change}", usual()), "true").1 {
+        Ok(Found::Database(summary)) => summary.digest,
+        other => panic!("{other:?}"),
+    };
+    assert_eq!(digest(""), digest("CREATE TABLE _litestream_seq(seq); INSERT INTO _litestream_seq VALUES (1); VACUUM"));
+    for change in ["DELETE FROM nodes WHERE id = 7", "UPDATE users SET name = 'carol' WHERE id = 1"] {
+        assert_ne!(digest(""), digest(change), "{change}");
+    }
+}
+
+#[test]
 fn policy_is_read_from_configured_source() {
     let policy = |section: &str| {
         let dir = installation(Release::V28, &usual(), section);

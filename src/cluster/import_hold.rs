@@ -1,0 +1,132 @@
+//! Keeps a new cluster empty while another server's data may still have to be imported. The first user or node would
+//! take an old one's name or address, and make the import impossible.
+//!
+//! The server decides when to hold. This module applies that decision to every write of this replica, and tracks
+//! whether any client can have received the Noise key from it.
+
+use crate::{Cluster, Unavailable};
+use quorumscale_state::{AuditAuthor, Command, Proposal, State};
+use std::net::IpAddr;
+use std::sync::{Mutex, OnceLock, PoisonError};
+use tokio::sync::watch;
+
+/// The writes to refuse.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Hold {
+    /// Logins, and everything that an import would conflict with.
+    Everyone,
+    /// Only logins, so that an admin can still start without the data.
+    Logins,
+}
+
+/// Whether clients can know the public half of a Noise key that this server did not generate.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum KeyExposure {
+    Unpublished,
+    /// A client is waiting for the key.
+    Requested,
+    Published,
+    /// A client at this address used the key before it was published, so another server must have had it. This is the
+    /// only claim of an unknown client that cannot be forged.
+    UsedEarlier(IpAddr),
+}
+
+impl KeyExposure {
+    pub fn is_secret(self) -> bool {
+        matches!(self, Self::Unpublished | Self::Requested)
+    }
+}
+
+#[derive(Default)]
+pub(crate) struct ImportHold {
+    hold: Mutex<Option<Hold>>,
+    key: OnceLock<watch::Sender<KeyExposure>>,
+}
+
+/// Returns true if the tailnet has no import, and nothing that one would conflict with.
+pub fn is_empty(state: &State) -> bool {
+    state.imported().is_none() && !conflicts(state).contains(&true)
+}
+
+/// Returns true if it is too late to keep nodes out.
+pub fn is_in_service(state: &State) -> bool {
+    state.imported().is_some() || state.node_count() > 0 || state.has_hosted()
+}
+
+fn conflicts(state: &State) -> [bool; 5] {
+    [
+        state.users().next().is_some(),
+        state.pre_auth_keys().next().is_some(),
+        state.node_count() > 0,
+        state.service_count() > 0,
+        // An import replaces the Noise key, which their clients use too.
+        state.has_hosted(),
+    ]
+}
+
+impl Cluster {
+    pub fn hold_for_import(&self, hold: Option<Hold>) {
+        *self.replica.import_hold.hold.lock().unwrap_or_else(PoisonError::into_inner) = hold;
+    }
+
+    /// Withholds the Noise key from clients until the returned value is no longer secret.
+    pub fn withhold_noise_key(&self) -> watch::Sender<KeyExposure> {
+        self.replica.import_hold.key.get_or_init(|| watch::Sender::new(KeyExposure::Unpublished)).clone()
+    }
+
+    pub fn withholds_noise_key(&self) -> bool {
+        self.replica.import_hold.key.get().is_some_and(|key| key.borrow().is_secret())
+    }
+
+    /// Waits until a client may receive the public Noise key.
+    pub async fn request_noise_key(&self) {
+        let Some(key) = self.replica.import_hold.key.get() else { return };
+        key.send_if_modified(|it| *it == KeyExposure::Unpublished && replace(it, KeyExposure::Requested));
+        _ = key.subscribe().wait_for(|it| !it.is_secret()).await;
+    }
+
+    /// Records that a client has sent a request that was encrypted for the Noise key.
+    pub fn observe_client(&self, ip: IpAddr) {
+        // Another replica may have published the key.
+        if let Some(key) = self.replica.import_hold.key.get().filter(|key| key.borrow().is_secret())
+            && self.is_only_member()
+        {
+            key.send_if_modified(|it| it.is_secret() && replace(it, KeyExposure::UsedEarlier(ip)));
+        }
+    }
+
+    pub(crate) fn check_import_hold(&self, command: &Command) -> Result<(), Unavailable> {
+        let ImportHold { hold, key } = &self.replica.import_hold;
+        let has_earlier_clients = key.get().is_some_and(|key| matches!(*key.borrow(), KeyExposure::UsedEarlier(_)));
+        let hold = *hold.lock().unwrap_or_else(PoisonError::into_inner);
+        let Some(hold) = has_earlier_clients.then_some(Hold::Everyone).or(hold) else { return Ok(()) };
+        let state = self.root_view();
+        if is_in_service(&state) || matches!(command, Command::Import { .. }) {
+            return Ok(());
+        }
+        let is_login = matches!(command, Command::StartLogin(_) | Command::StartBoundedLogin { .. })
+            || self.author() == Some(AuditAuthor::ProviderUser);
+        let alternative = match hold {
+            Hold::Everyone if is_login || self.adds_conflict(&state, command) => "set import_on_start to false",
+            Hold::Logins if is_login && is_empty(&state) => "create a user",
+            _ => return Ok(()),
+        };
+        // Unauthenticated clients see this, so the paths are only in the status.
+        Err(Unavailable::Refused(format!(
+            "an admin must first import Headscale's data, or {alternative} to start without it: see \
+             \"quorumscale cluster status\""
+        )))
+    }
+
+    /// Tries the command on a copy of the state, so that no list of commands has to be maintained.
+    fn adds_conflict(&self, state: &State, command: &Command) -> bool {
+        let mut after = state.clone();
+        _ = after.apply(state.index() + 1, &Proposal::after(state, self.now(), command.clone()));
+        conflicts(&after).into_iter().zip(conflicts(state)).any(|(after, before)| after && !before)
+    }
+}
+
+/// Returns true if that is a change.
+fn replace(old: &mut KeyExposure, new: KeyExposure) -> bool {
+    std::mem::replace(old, new) != new
+}

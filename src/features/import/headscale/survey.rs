@@ -1,0 +1,97 @@
+//! Determines whether the place that Headscale's configuration names has any data.
+//!
+//! Guides and Ansible roles create an empty `db.sqlite`, Litestream adds its own tables to that, and Docker creates a
+//! directory in place of a missing file. These are placeholders. Conversely, a missing database can leave other files
+//! behind.
+
+use super::database::{Database, DatabaseError, Snapshot};
+use super::{ReadError, Sources, postgres, sqlite};
+use quorumscale_config::HeadscaleDatabase;
+use quorumscale_state::Time;
+use quorumscale_util::boxed;
+use std::io::ErrorKind;
+use std::path::{Path, PathBuf};
+
+/// Limits the search in a shared directory such as `/tmp`.
+const MAX_ENTRIES: usize = 1000;
+
+/// The result of [`survey`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Found {
+    /// The database is missing, or is a placeholder.
+    Nothing,
+    /// The database is missing, but this file shows that there was one.
+    Trace(PathBuf),
+    Database(Summary),
+}
+
+/// Describes a database that has records.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Summary {
+    /// A hash of Headscale's records, which checkpoints and other programs' tables don't affect.
+    pub digest: String,
+    /// The latest time at which a record was created, updated or used.
+    pub last_change: Option<Time>,
+    /// True if Headscale is known to be running. Other programs that have the database open don't count.
+    pub is_in_use: bool,
+}
+
+/// Examines the configured database. An error means that there may be data.
+pub async fn survey(sources: &Sources) -> Result<Found, ReadError> {
+    match &sources.config.database {
+        HeadscaleDatabase::Sqlite(None) => Ok(Found::Nothing),
+        HeadscaleDatabase::Sqlite(Some(path)) => {
+            let files = [Some(path), sources.config.noise_private_key_path.as_ref(), Some(&sources.config_file)];
+            let directories = files.into_iter().flatten().filter_map(|file| file.parent()).chain([path.as_path()]);
+            let (path, directories) = (path.clone(), Vec::from_iter(directories.map(Path::to_owned)));
+            let found = boxed::spawn_blocking(move || survey_file(&path, &directories)).await;
+            Ok(found.unwrap_or_else(|error| std::panic::resume_unwind(error.into_panic()))?)
+        }
+        HeadscaleDatabase::Postgres(access) => {
+            Ok(summarize(postgres::read(&postgres::of_config(access)?).await?)?.map_or(Found::Nothing, Found::Database))
+        }
+    }
+}
+
+fn survey_file(path: &Path, directories: &[PathBuf]) -> Result<Found, DatabaseError> {
+    let has_content = match path.metadata() {
+        // SQLite must not open an empty file, because it would delete the write-ahead log next to it.
+        Ok(file) => file.is_file() && file.len() > 0,
+        // A dangling link usually leads to a volume that is not mounted.
+        Err(error) if error.kind() == ErrorKind::NotFound && !path.is_symlink() => false,
+        Err(source) => return Err(DatabaseError::File { path: path.to_owned(), source }),
+    };
+    if has_content && let Some(summary) = summarize(sqlite::read(path)?)? {
+        return Ok(Found::Database(summary));
+    }
+    let name = path.file_name().unwrap_or_default().to_string_lossy();
+    let is_trace = |other: &PathBuf| {
+        let other_name = other.file_name().unwrap_or_default().to_string_lossy();
+        match other_name.trim_start_matches('.').strip_prefix(&*name).and_then(|suffix| suffix.chars().next()) {
+            // SQLite and Litestream also create these next to a placeholder that they have opened.
+            Some('-') if !has_content && !is_blank(other) => true,
+            // A backup, which may be compressed.
+            Some('.') if !is_blank(other) => true,
+            _ => other != path && sqlite::is_from_headscale(other),
+        }
+    };
+    let trace = directories.iter().flat_map(|directory| entries(directory)).find(is_trace);
+    Ok(trace.map_or(Found::Nothing, Found::Trace))
+}
+
+fn summarize(snapshot: Snapshot) -> Result<Option<Summary>, DatabaseError> {
+    if !snapshot.has_records() {
+        return Ok(None);
+    }
+    let is_in_use = snapshot.is_in_use;
+    let database = Database::new(snapshot)?;
+    Ok(Some(Summary { digest: database.digest(), last_change: database.last_change(), is_in_use }))
+}
+
+fn entries(directory: &Path) -> impl Iterator<Item = PathBuf> + use<> {
+    directory.read_dir().into_iter().flatten().take(MAX_ENTRIES).flatten().map(|entry| entry.path())
+}
+
+fn is_blank(path: &Path) -> bool {
+    if path.is_dir() { entries(path).next().is_none() } else { path.metadata().is_ok_and(|file| file.len() == 0) }
+}
