@@ -1,9 +1,13 @@
 //! Certificates and address records through a real PowerDNS, with Pebble as the CA.
 
+mod real_network;
+
 use crate::acme::{wait_for_certificate, wait_for_warning};
 use crate::certificates::{cert, machine, text};
 use crate::support::powerdns::{PowerDns, TOKEN};
 use crate::support::{Cluster, HTTP_PORT, Pebble, Polling, Settings, eventually, https_get};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 const TIMEOUT: Duration = Duration::from_secs(90);
@@ -82,6 +86,34 @@ async fn private_server_gets_a_certificate_and_keeps_its_records() {
     dns.process.kill();
     cluster.start_replica(leader);
     wait_for_warning(&cluster, leader, "cannot update the records").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn throttled_provider_is_left_alone_and_reported() {
+    let requests = Arc::new(AtomicUsize::new(0));
+    let counter = requests.clone();
+    let throttle = async move || {
+        counter.fetch_add(1, Ordering::Relaxed);
+        let body = r#"{"detail": "Request was throttled. Expected available in 1800 seconds."}"#;
+        (axum::http::StatusCode::TOO_MANY_REQUESTS, [("retry-after", "1800")], body)
+    };
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let config = format!(
+        "dns:\n  base_domain: net.example.com\n  challenge:\n    \
+         provider: {{name: desec, server_url: 'http://{}', api_token: {TOKEN}}}\n",
+        listener.local_addr().unwrap()
+    );
+    tokio::spawn(axum::serve(listener, axum::Router::new().fallback(throttle)).into_future());
+    let environment = vec![("QUORUMSCALE_SERVER_URL".into(), "http://vpn.example.com:8080".into())];
+    let cluster = Cluster::start_with(1, Settings { config, environment, ..Settings::default() }).await;
+    cluster.cli(1, "settings set cluster.manage_dns_records true");
+    let warnings = wait_for_warning(&cluster, 1, "cannot update the records of vpn.example.com: wait until").await;
+    assert!(warnings.contains("Request was throttled."), "{warnings}");
+
+    let sent = requests.load(Ordering::Relaxed);
+    cluster.refuses(1, "dns https enable --force", "wait until");
+    tokio::time::sleep(Duration::from_secs(20)).await;
+    assert_eq!(requests.load(Ordering::Relaxed), sent);
 }
 
 /// Returns the lifetime in days of the certificate that a server gets for its IP address.

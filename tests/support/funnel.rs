@@ -1,6 +1,6 @@
 //! A [`Lan`] for Funnel: three replicas that are the name servers of [`DOMAIN`], a CA, and a host outside the tailnet.
 
-pub(super) mod ca;
+pub mod ca;
 
 use super::lan::{Lan, TIMEOUT, address_of, host_of};
 use super::{Process, Tailscaled, eventually, program};

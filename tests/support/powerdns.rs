@@ -26,18 +26,32 @@ impl PowerDns {
     }
 
     /// Like [`Self::start_at`], through a command that runs its arguments, such as `nsenter`.
-    pub async fn start_through(mut runner: Command, address: SocketAddr) -> Self {
+    pub async fn start_through(runner: Command, address: SocketAddr) -> Self {
+        Self::run(runner, address, "NATIVE", &[]).await
+    }
+
+    /// Starts a primary server whose zone has no `SOA-EDIT-API`, like one from `pdnsutil`. Each record has a name, a
+    /// type and a value, and gets a TTL of an hour.
+    pub async fn start_primary(runner: Command, address: SocketAddr, records: &[[&str; 3]]) -> Self {
+        Self::run(runner, address, "MASTER", records).await
+    }
+
+    async fn run(mut runner: Command, address: SocketAddr, kind: &str, records: &[[&str; 3]]) -> Self {
         let dir = tempfile::tempdir().expect("a directory");
         let (path, ip) = (dir.path().display(), address.ip());
-        let zone = "INSERT INTO domains(id, name, type) VALUES (1, 'example.com', 'NATIVE');
-            INSERT INTO records(domain_id, name, type, content, ttl)
-            VALUES (1, 'example.com', 'SOA', 'ns.example.com hostmaster.example.com 1 60 60 60 1', 1);";
+        let soa = ["example.com", "SOA", "ns.example.com hostmaster.example.com 1 3600 60 3600 1"];
+        let mut zone = format!("INSERT INTO domains(id, name, type) VALUES (1, 'example.com', '{kind}');");
+        for [name, kind, value] in [soa].iter().chain(records) {
+            zone += &format!(
+                "INSERT INTO records(domain_id, name, type, content, ttl) VALUES (1, '{name}', '{kind}', '{value}', 3600);"
+            );
+        }
         let schema = std::fs::read_to_string(SCHEMA).expect("pdns-backend-sqlite3 is installed");
-        rusqlite::Connection::open(dir.path().join("db")).and_then(|db| db.execute_batch(&(schema + zone))).unwrap();
+        rusqlite::Connection::open(dir.path().join("db")).and_then(|db| db.execute_batch(&(schema + &zone))).unwrap();
         let flags = format!(
             "--no-config --socket-dir={path} --launch=gsqlite3 --gsqlite3-database={path}/db --local-address={address} \
              --api --api-key={TOKEN} --webserver-address={ip} --webserver-allow-from=127.0.0.0/8,10.0.0.0/8,192.168.1.0/24 \
-             --security-poll-suffix="
+             --primary --allow-axfr-ips=192.168.1.0/24 --security-poll-suffix="
         );
         let process =
             Process::start(runner.arg("/usr/sbin/pdns_server").args(flags.split(' ')), &dir.path().join("log"));

@@ -7,6 +7,7 @@ use crate::tree::Value;
 use crate::{Config, key};
 use base64::Engine;
 use quorumscale_dns::Certificates;
+use quorumscale_dns::propagation::Propagation;
 use quorumscale_dns::provider::{Account, Api, Backend, DnsProvider, Registration, Secret};
 use quorumscale_dns::update::UpdateServer;
 use quorumscale_state::DnsName;
@@ -65,16 +66,22 @@ fn manages_records(reader: &mut Reader, config: &Config, provider: Option<&DnsPr
     false
 }
 
+pub(super) fn propagation(reader: &mut Reader) -> Propagation {
+    Propagation {
+        timeout: reader.get(key::DNS_CHALLENGE_PROPAGATION_TIMEOUT),
+        resolvers: dns::resolvers(reader, key::DNS_CHALLENGE_RESOLVERS.name()),
+    }
+}
+
 fn provider(reader: &mut Reader, config: &Config) -> Option<DnsProvider> {
     let zone =
         reader.parsed::<DnsName>(key::DNS_CERTIFICATES_ZONE.name(), "must be a domain name").map(|it| it.to_string());
-    let propagation_timeout = reader.get(key::DNS_CHALLENGE_PROPAGATION_TIMEOUT);
-    let resolvers = dns::resolvers(reader, key::DNS_CHALLENGE_RESOLVERS.name());
+    let propagation = propagation(reader);
     let value = reader.any(PROVIDER)?;
     let parsed = Fields::of(reader, &value)
         .and_then(|fields| fields.backend(config, zone.as_ref().unwrap_or(&config.dns.base_domain)));
     let (name, backend) = parsed.map_err(|reason| reader.problem(PROVIDER, "", reason)).ok()?;
-    Some(DnsProvider { name, backend, zone, propagation_timeout, resolvers })
+    Some(DnsProvider { name, backend, zone, propagation })
 }
 
 /// Why `dns.challenge.provider` is invalid.
@@ -225,7 +232,9 @@ impl<'r> Fields<'r> {
                     .decode(key.trim())
                     .map_err(|_| InvalidProvider::KeyNotBase64)?,
             ),
+            // The provider waits for the change.
             propagation_delay: Duration::ZERO,
+            propagation: Box::default(),
         })
     }
 }

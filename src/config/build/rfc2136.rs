@@ -38,7 +38,16 @@ pub(super) fn update_server(reader: &mut Reader, base_domain: &str) -> Option<Up
     if bytes.is_empty() {
         reader.problem(SECRET, &secret, "must be the TSIG key in base64, as printed by tsig-keygen or keymgr");
     }
-    Some(UpdateServer { server, zone, key_name: key_name?.to_string(), algorithm, secret: bytes, propagation_delay })
+    let propagation = reader.leniently(|reader| Some(Box::new(super::https::propagation(reader)))).unwrap_or_default();
+    Some(UpdateServer {
+        server,
+        zone,
+        key_name: key_name?.to_string(),
+        algorithm,
+        secret: bytes,
+        propagation_delay,
+        propagation,
+    })
 }
 
 /// Appends the default DNS port if the address has no port.

@@ -72,5 +72,5 @@ pub struct LocalSettings {
     pub certificate_end: Arc<dyn Fn() -> Option<Time> + Send + Sync>,
     pub messages: quorumscale_util::live::Live<quorumscale_policy::client_messages::MessageSettings>,
     /// The reason, if any, that certificate authorities cannot find this replica's name server.
-    pub delegation_problem: watch::Receiver<Option<String>>,
+    pub delegation_problem: watch::Receiver<Option<quorumscale_dns::delegation::Problem>>,
 }

@@ -2,7 +2,7 @@
 
 use quorumscale_cluster::{Cluster, Concern};
 use quorumscale_config::{Authoritative, LiveConfig};
-use quorumscale_dns::delegation;
+use quorumscale_dns::delegation::{self, Problem};
 use quorumscale_settings::restart_on_change;
 use quorumscale_util::backoff::Backoff;
 use quorumscale_util::supervisor::spawn_cancellable;
@@ -16,7 +16,7 @@ const MAX_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Starts checking the DNS delegation if this replica is a name server. The returned receiver holds the current
 /// delegation problem, if any.
-pub fn start(config: &LiveConfig, cluster: &Cluster, stop: &CancellationToken) -> watch::Receiver<Option<String>> {
+pub fn start(config: &LiveConfig, cluster: &Cluster, stop: &CancellationToken) -> watch::Receiver<Option<Problem>> {
     let (sender, receiver) = watch::channel(None);
     let cluster = cluster.clone();
     let run = move |server| check(server, cluster.clone(), sender.clone());
@@ -24,9 +24,9 @@ pub fn start(config: &LiveConfig, cluster: &Cluster, stop: &CancellationToken) -
     receiver
 }
 
-async fn check(server: Option<Authoritative>, cluster: Cluster, problem: watch::Sender<Option<String>>) {
-    let publish = |found: Option<String>| {
-        cluster.report(Concern::Delegation, found.clone());
+async fn check(server: Option<Authoritative>, cluster: Cluster, problem: watch::Sender<Option<Problem>>) {
+    let publish = |found: Option<Problem>| {
+        cluster.report(Concern::Delegation, found.as_ref().map(ToString::to_string));
         problem.send_replace(found);
     };
     let Some(server) = server else { return publish(None) };

@@ -4,7 +4,8 @@
 
 use quorumscale_cluster::{Cluster, Concern};
 use quorumscale_dns::DnsSettings;
-use quorumscale_dns::provider::DnsProvider;
+use quorumscale_dns::provider::{DnsProvider, ProviderError};
+use quorumscale_util::backoff::Backoff;
 use quorumscale_util::live::Live;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,7 +15,7 @@ use tokio::time::Instant;
 
 const INTERVAL: Duration = Duration::from_secs(5);
 const CHECK_INTERVAL: Duration = Duration::from_secs(10 * 60);
-const RETRY: Duration = Duration::from_secs(60);
+const FIRST_RETRY: Duration = Duration::from_secs(60);
 /// How long a name is remembered after its last challenge has expired.
 const MEMORY: Duration = Duration::from_secs(6 * 60 * 60);
 
@@ -25,6 +26,7 @@ pub async fn run(
     mut settings: watch::Receiver<Arc<DnsSettings>>,
 ) {
     let (mut names, mut checked, mut next_check) = (BTreeMap::new(), None, Instant::now());
+    let mut backoff = Backoff::new(FIRST_RETRY, CHECK_INTERVAL);
     loop {
         let Some(provider) = provider.get() else {
             cluster.report(Concern::DnsProvider, None);
@@ -44,10 +46,14 @@ pub async fn run(
             // Hosted tailnets usually share the default tailnet's account, and with it a rate limit.
             if let Some(api) = provider.full_api().filter(|_| is_due && cluster.tailnet().is_default()) {
                 let domain = cluster.view().base_domain().to_owned();
-                problem = problem.or(api.zone_of(&domain).await.err().map(|error| error.to_string()));
+                problem = problem.or(api.zone_of(&domain).await.err().map(ProviderError::from));
             }
             if is_due || problem.is_some() {
-                (checked, next_check) = (Some(provider), now + if problem.is_some() { RETRY } else { CHECK_INTERVAL });
+                if problem.is_none() || checked.as_ref() != Some(&provider) {
+                    backoff.reset();
+                }
+                let pause = problem.as_ref().map_or(CHECK_INTERVAL, |error| backoff.next_delay(error.retry_after()));
+                (checked, next_check) = (Some(provider), Instant::now() + pause);
                 cluster.report(Concern::DnsProvider, problem.map(|it| format!("nodes cannot get certificates: {it}")));
             }
         }
@@ -61,7 +67,7 @@ async fn delete_expired(
     provider: &DnsProvider,
     names: &mut BTreeMap<String, Instant>,
     now: Instant,
-) -> Option<String> {
+) -> Option<ProviderError> {
     let expired: Vec<_> = names.iter().filter(|(_, seen)| **seen < now).map(|(name, _)| name.clone()).collect();
     for name in expired {
         let view = cluster.linearizable().await.ok()?;
@@ -70,7 +76,7 @@ async fn delete_expired(
             && let Err(error) = provider.replace(&format!("_acme-challenge.{name}"), "TXT", &[]).await
             && is_ours
         {
-            return Some(error.to_string());
+            return Some(error);
         }
         names.remove(&name);
     }

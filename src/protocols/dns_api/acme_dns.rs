@@ -1,6 +1,6 @@
 //! acme-dns, which serves the two latest values of each registration. A CNAME record leads there from the real name.
 
-use crate::{Api, ApiError, RecordSet, Secret, client};
+use crate::{Api, ApiError, RecordSet, Secret};
 use std::collections::BTreeMap;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -21,8 +21,7 @@ pub async fn update(
         let password = own.password.read().await?;
         let request =
             api.request("POST", "/update").header("x-api-user", &own.username).header("x-api-key", &*password);
-        client::send(request, serde_json::json!({"subdomain": own.subdomain, "txt": value}).to_string(), &password)
-            .await?;
+        api.send(request, serde_json::json!({"subdomain": own.subdomain, "txt": value}).to_string(), &password).await?;
     }
     Ok(())
 }

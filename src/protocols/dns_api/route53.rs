@@ -1,6 +1,6 @@
 //! Amazon Route 53.
 
-use crate::{Api, ApiError, RecordSet, Zone};
+use crate::{Api, ApiError, RecordSet, StoredSet, Zone};
 use http::request::Builder;
 use quorumscale_util::time::Time;
 use ring::{digest, hmac};
@@ -37,9 +37,11 @@ pub async fn replace(api: &Api, zone: &Zone, set: &RecordSet<'_>) -> Result<(), 
     api.call("POST", &path, body).await.map(drop)
 }
 
-pub async fn read(api: &Api, zone: &Zone, set: &RecordSet<'_>) -> Result<Vec<String>, ApiError> {
+pub async fn read(api: &Api, zone: &Zone, set: &RecordSet<'_>) -> Result<StoredSet, ApiError> {
     let xml = current(api, zone, set).await?.unwrap_or_default();
-    Ok(elements(&xml, "Value").map(|value| value.replace("&quot;", "\"")).collect())
+    // An alias record has a target instead of values.
+    let values = elements(&xml, "Value").chain(elements(&xml, "DNSName")).map(|value| value.replace("&quot;", "\""));
+    Ok(StoredSet::new(values, has(&xml, "TTL", &zone.ttl.to_string())))
 }
 
 /// Returns the XML of a record set, if it exists.
@@ -53,7 +55,7 @@ async fn current(api: &Api, zone: &Zone, set: &RecordSet<'_>) -> Result<Option<S
     Ok(found.map(String::from))
 }
 
-pub fn elements<'x>(xml: &'x str, name: &str) -> impl Iterator<Item = &'x str> + use<'x> {
+fn elements<'x>(xml: &'x str, name: &str) -> impl Iterator<Item = &'x str> + use<'x> {
     let (start, end) = (format!("<{name}>"), format!("</{name}>"));
     Vec::from_iter(xml.split(&start).skip(1).filter_map(|rest| Some(rest.split_once(&end)?.0))).into_iter()
 }

@@ -1,6 +1,7 @@
 //! The providers whose APIs change one record at a time.
 
-use crate::{Api, ApiError, RecordSet, Zone};
+use crate::client::{list, plain};
+use crate::{Api, ApiError, RecordSet, StoredSet, Zone};
 use serde_json::{Value, json};
 
 pub async fn cloudflare(api: &Api, zone: &Zone, set: &RecordSet<'_>) -> Result<(), ApiError> {
@@ -17,26 +18,35 @@ pub async fn digital_ocean(api: &Api, zone: &Zone, set: &RecordSet<'_>) -> Resul
 pub struct Collection<'a> {
     api: &'a Api,
     path: String,
-    /// The fields that have the records, and a record's value.
+    ttl: u32,
+    /// The pointer to the records, and the field that has a record's value.
     list: &'static str,
     value: &'static str,
 }
 
+struct Record {
+    id: String,
+    value: String,
+    is_exact: bool,
+}
+
 impl<'a> Collection<'a> {
     pub fn cloudflare(api: &'a Api, zone: &Zone) -> Self {
-        Self { api, path: format!("/zones/{}/dns_records", zone.id), list: "result", value: "content" }
+        Self { api, path: format!("/zones/{}/dns_records", zone.id), ttl: zone.ttl, list: "/result", value: "content" }
     }
 
     pub fn digital_ocean(api: &'a Api, zone: &Zone) -> Self {
-        Self { api, path: format!("/domains/{}/records", zone.id), list: "domain_records", value: "data" }
+        let path = format!("/domains/{}/records", zone.id);
+        Self { api, path, ttl: zone.ttl, list: "/domain_records", value: "data" }
     }
 
-    pub async fn values(&self, set: &RecordSet<'_>) -> Result<Vec<String>, ApiError> {
-        Ok(self.records(set).await?.into_iter().map(|(_, value)| value).collect())
+    pub async fn read(&self, set: &RecordSet<'_>) -> Result<StoredSet, ApiError> {
+        let records = self.records(set).await?;
+        Ok(StoredSet::new(records.iter().map(|it| &it.value), records.iter().all(|it| it.is_exact)))
     }
 
     async fn replace(&self, set: &RecordSet<'_>, new: &(dyn Fn(&str) -> Value + Sync)) -> Result<(), ApiError> {
-        let has = |records: &[(String, String)], wanted: &String| records.iter().any(|(_, value)| value == wanted);
+        let has = |records: &[Record], wanted: &String| records.iter().any(|it| it.value == *wanted);
         let existing = self.records(set).await?;
         for value in set.values {
             // If a response is lost, the retry is refused as a duplicate.
@@ -47,23 +57,24 @@ impl<'a> Collection<'a> {
                 return Err(error);
             }
         }
-        for (id, value) in existing {
-            if !set.values.contains(&value) {
-                self.api.delete(&format!("{}/{id}", self.path)).await?;
-            }
+        let (kept, surplus): (Vec<_>, Vec<_>) = existing.into_iter().partition(|it| set.values.contains(&it.value));
+        for record in surplus {
+            self.api.delete(&format!("{}/{}", self.path, record.id)).await?;
+        }
+        for record in kept.into_iter().filter(|it| !it.is_exact) {
+            self.api.json("PATCH", &format!("{}/{}", self.path, record.id), new(&record.value)).await?;
         }
         Ok(())
     }
 
-    /// Returns each record's ID and value. A set never fills the page.
-    async fn records(&self, RecordSet { name, kind, .. }: &RecordSet<'_>) -> Result<Vec<(String, String)>, ApiError> {
+    /// A set never fills the page.
+    async fn records(&self, RecordSet { name, kind, .. }: &RecordSet<'_>) -> Result<Vec<Record>, ApiError> {
         let page = self.api.get(&format!("{}?type={kind}&name={name}&per_page=200", self.path)).await?;
-        let plain = |it: &Value| it.as_str().map_or_else(|| it.to_string(), |text| text.trim_matches('"').into());
-        Ok(page[self.list]
-            .as_array()
-            .into_iter()
-            .flatten()
-            .map(|it| (plain(&it["id"]), plain(&it[self.value])))
-            .collect())
+        let record = |it: &Value| Record {
+            id: plain(&it["id"]),
+            value: plain(&it[self.value]),
+            is_exact: it["ttl"] == self.ttl && it["proxied"] != true,
+        };
+        Ok(list(&page, self.list)?.iter().map(record).collect())
     }
 }

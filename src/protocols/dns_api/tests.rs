@@ -5,7 +5,8 @@ use std::sync::{Arc, Mutex};
 
 type Script = Arc<Mutex<std::str::Lines<'static>>>;
 
-/// Starts a provider. Each line of `script` has a request, a part of its body, and the response.
+/// Starts a provider. Each line of `script` has a request, a part of its body, and the response. Its status
+/// may be followed by the value of `Retry-After`.
 async fn serve(account: Account, credential: &'static str, script: &'static str) -> (Api, Script) {
     let lines = Arc::new(Mutex::new(script.trim().lines()));
     let expected = lines.clone();
@@ -16,7 +17,8 @@ async fn serve(account: Account, credential: &'static str, script: &'static str)
         };
         assert_eq!(format!("{} {}", head.method, head.uri), request);
         assert!(body.contains(part) && format!("{:?}", head.headers).contains(credential), "{head:?} {body}");
-        (status.parse::<http::StatusCode>().unwrap(), response)
+        let (status, delay) = status.split_once(' ').unwrap_or((status, ""));
+        (status.parse::<http::StatusCode>().unwrap(), [("retry-after", delay)], response)
     };
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let api = Api { account, url: Sensitive::new(format!("http://{}", listener.local_addr().unwrap())) };
@@ -36,6 +38,18 @@ async fn play(account: Account, credential: &'static str, script: &'static str) 
     }
     assert_eq!(lines.lock().unwrap().next(), None);
     Ok(())
+}
+
+fn zone() -> Zone {
+    Zone { name: "b.com".into(), id: "z".into(), ttl: TTL }
+}
+
+fn power_dns_account() -> Account {
+    Account::PowerDns { token: token(), server: "s".into() }
+}
+
+fn route53_account() -> Account {
+    Account::Route53 { key_id: "AKID".into(), secret: token() }
 }
 
 fn token() -> Secret {
@@ -95,11 +109,11 @@ async fn route53_skips_private_zones_and_deletes_the_current_records() {
     let script = r#"
         GET /2013-04-01/hostedzonesbyname?dnsname=a.b.com || 200 | <HostedZone><Id>/hostedzone/P</Id><Name>a.b.com.</Name><PrivateZone>true</PrivateZone></HostedZone>
         GET /2013-04-01/hostedzonesbyname?dnsname=b.com || 200 | <HostedZone><Id>/hostedzone/Z</Id><Name>b.com.</Name></HostedZone>
-        POST /2013-04-01/hostedzone/Z/rrset | <Action>UPSERT</Action> | 400 | <Code>PriorRequestNotComplete</Code>
+        POST /2013-04-01/hostedzone/Z/rrset | <Action>UPSERT</Action> | 400 | <Code>NotKnownYet</Code>
         POST /2013-04-01/hostedzone/Z/rrset | <Value>"new"</Value> | 200 |
         GET /2013-04-01/hostedzone/Z/rrset?maxitems=1&name=_acme-challenge.a.b.com&type=TXT || 200 | <ResourceRecordSet><Name>_acme-challenge.a.b.com.</Name><Type>TXT</Type></ResourceRecordSet>
         POST /2013-04-01/hostedzone/Z/rrset | DELETE</Action><ResourceRecordSet><Name>_acme-challenge.a.b.com. | 200 |"#;
-    play(Account::Route53 { key_id: "AKID".into(), secret: token() }, "Credential=AKID/", script).await.unwrap();
+    play(route53_account(), "Credential=AKID/", script).await.unwrap();
 }
 
 #[tokio::test]
@@ -122,18 +136,18 @@ async fn every_provider_reads_a_record_set_and_a_missing_one() {
     let power_dns = r#"
         GET /api/v1/servers/s/zones/z?rrset_name=a.b.com.&rrset_type=TXT || 200 | {"rrsets": [{"name": "a.b.com.", "type": "TXT", "records": [{"content": "\"x\""}, {"content": "y", "disabled": true}]}]}
         GET /api/v1/servers/s/zones/z?rrset_name=a.b.com.&rrset_type=A || 200 | {"rrsets": [{"name": "c.b.com.", "type": "A", "records": [{"content": "192.0.2.1"}]}]}"#;
-    let zone = Zone { name: "b.com".into(), id: "z".into(), ttl: TTL };
+    let zone = zone();
     for (account, script) in [
         (Account::Cloudflare { token: token(), zone_token: None }, cloudflare),
         (Account::DigitalOcean(token()), digital_ocean),
         (Account::Hetzner(token()), hetzner),
         (Account::Desec(token()), desec),
-        (Account::Route53 { key_id: "AKID".into(), secret: token() }, route53),
-        (Account::PowerDns { token: token(), server: "s".into() }, power_dns),
+        (route53_account(), route53),
+        (power_dns_account(), power_dns),
     ] {
         let (api, _) = serve(account, "", script).await;
-        assert_eq!(api.read(&zone, "a.b.com", "TXT").await.unwrap(), ["x"], "{script}");
-        assert!(api.read(&zone, "a.b.com", "A").await.unwrap().is_empty(), "{script}");
+        assert_eq!(api.read(&zone, "a.b.com", "TXT").await.unwrap().values, ["x"], "{script}");
+        assert!(api.read(&zone, "a.b.com", "A").await.unwrap().values.is_empty(), "{script}");
     }
 }
 
@@ -157,8 +171,110 @@ async fn acme_dns_uses_only_the_registration_of_the_name() {
 }
 
 #[tokio::test]
-async fn refusal_has_the_reason_but_not_the_token() {
-    let script = r#"GET /domains/a.b.com/ || 401 | {"detail": "hunter2 has expired"}"#;
-    let error = play(Account::Desec(token()), "", script).await.unwrap_err().to_string();
-    assert!(error.contains("401 Unauthorized ((redacted) has expired)"), "{error}");
+async fn refusal_has_the_remedy_and_then_the_reason_but_not_the_token() {
+    for (script, remedy, reason) in [
+        (r#"GET /domains/a.b.com/ || 401 | {"detail": "hunter2 has expired"}"#, "check the", "(redacted) has expired"),
+        (r#"GET /domains/a.b.com/ || 400 | [{"ttl": ["Too small."]}]"#, "check the", "Too small."),
+        ("GET /domains/a.b.com/ || 402 | Pay first", "check the", "402 Payment Required: Pay first"),
+        ("GET /domains/a.b.com/ || 200 | <html><title>Log in</title></html>", "check the DNS", "200 OK: Log in"),
+        (r#"GET /domains/a.b.com/ || 200 | {"success": false, "errors": [{"message": "No"}]}"#, "check the", "No"),
+    ] {
+        let error = play(Account::Desec(token()), "", script).await.unwrap_err().to_string();
+        assert!(error.starts_with(remedy) && error.contains(reason), "{error}");
+    }
+}
+
+#[tokio::test]
+async fn unknown_refusal_is_repeated_for_a_bounded_time_and_then_reported() {
+    let line = "GET /2013-04-01/hostedzonesbyname?dnsname=a.b.com || 400 | <Code>New</Code><Message>Why</Message>\n";
+    let (api, lines) = serve(route53_account(), "", line.repeat(5).leak()).await;
+    let error = api.zone_of("a.b.com").await.unwrap_err().to_string();
+    assert!(error.contains("400 Bad Request: New: Why"), "{error}");
+    assert_eq!(lines.lock().unwrap().next(), None);
+}
+
+#[tokio::test]
+async fn long_retry_after_holds_back_every_request_of_the_account() {
+    for (status, seconds) in [(429, 1800), (429, 80_000), (503, 600)] {
+        let script = format!(
+            r#"GET /domains/a.b.com/ || {status} {seconds} | {{"detail": "Request was throttled."}}
+               GET /domains/a.b.com/ || 200 | {{"name": "a.b.com"}}"#
+        );
+        let (api, lines) = serve(Account::Desec(token()), "", script.leak()).await;
+        let first = api.zone_of("a.b.com").await.unwrap_err();
+        let second = api.clone().read(&zone(), "c.b.com", "A").await.unwrap_err();
+        assert!((seconds - 30..=seconds).contains(&second.retry_after().as_secs()), "{second:?}");
+        let text = first.to_string();
+        assert!(text.starts_with("wait until 2") && text.contains("Request was throttled."), "{text}");
+        assert_eq!(text, second.to_string());
+
+        let other = Api { account: Account::Desec(Secret::Text(Sensitive::new("another".into()))), ..api };
+        other.zone_of("a.b.com").await.unwrap();
+        assert_eq!(lines.lock().unwrap().next(), None);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn throttling_without_a_delay_backs_off_until_a_success() {
+    let throttle = throttle::Throttle::of(&http::Uri::from_static("https://provider.invalid"), "");
+    let pause = || throttle.pause(Duration::ZERO, String::new()).retry_after();
+    for seconds in [5, 10, 20] {
+        assert_eq!([pause(), pause()], [Duration::from_secs(seconds); 2]);
+        tokio::time::sleep(Duration::from_secs(seconds)).await;
+    }
+    throttle.relax();
+    assert_eq!(pause(), Duration::from_secs(5));
+}
+
+#[tokio::test]
+async fn every_provider_notices_and_replaces_another_ttl() {
+    // Each script has the response to a read, with a placeholder for the TTL, and then the requests of the change.
+    let cloudflare = r#"GET /zones/z/dns_records?type=A&name=a.b.com&per_page=200 || 200 | {"result": [{"id": "r", "content": "192.0.2.1", "ttl": $}]}
+        READ
+        PATCH /zones/z/dns_records/r | "ttl":60 | 200 |"#;
+    let digital_ocean = r#"GET /domains/z/records?type=A&name=a.b.com&per_page=200 || 200 | {"domain_records": [{"id": 7, "data": "192.0.2.1", "ttl": $}]}
+        READ
+        PATCH /domains/z/records/7 | "ttl":60 | 200 |"#;
+    let hetzner = r#"GET /zones/z/rrsets/a/A || 200 | {"rrset": {"ttl": $, "records": [{"value": "192.0.2.1"}]}}
+        POST /zones/z/rrsets/a/A/actions/set_records | 192.0.2.1 | 201 |
+        READ
+        POST /zones/z/rrsets/a/A/actions/change_ttl | "ttl":60 | 201 |"#;
+    let desec = r#"GET /domains/z/rrsets/a/A/ || 200 | {"ttl": $, "records": ["192.0.2.1"]}
+        PUT /domains/z/rrsets/ | "ttl":60 | 200 |"#;
+    let route53 = r#"GET /2013-04-01/hostedzone/z/rrset?maxitems=1&name=a.b.com&type=A || 200 | <ResourceRecordSet><Name>a.b.com.</Name><Type>A</Type><TTL>$</TTL><Value>192.0.2.1</Value></ResourceRecordSet>
+        POST /2013-04-01/hostedzone/z/rrset | <TTL>60</TTL> | 200 |"#;
+    let power_dns = r#"GET /api/v1/servers/s/zones/z?rrset_name=a.b.com.&rrset_type=A || 200 | {"rrsets": [{"name": "a.b.com.", "type": "A", "ttl": $, "records": [{"content": "192.0.2.1"}]}]}
+        PATCH /api/v1/servers/s/zones/z | "ttl":60 | 204 |
+        GET /api/v1/servers/s/zones/z?rrset_name=b.com.&rrset_type=SOA || 200 | {"soa_edit_api": "DEFAULT", "rrsets": []}
+        PUT /api/v1/servers/s/zones/z/notify || 200 |"#;
+    for (account, script) in [
+        (Account::Cloudflare { token: token(), zone_token: None }, cloudflare),
+        (Account::DigitalOcean(token()), digital_ocean),
+        (Account::Hetzner(token()), hetzner),
+        (Account::Desec(token()), desec),
+        (route53_account(), route53),
+        (power_dns_account(), power_dns),
+    ] {
+        let (read, change) = script.split_once('\n').unwrap();
+        let [ours, other] = ["60", "3600"].map(|ttl| read.replace('$', ttl));
+        let (api, lines) =
+            serve(account, "", [ours, other.clone(), change.replace("READ", &other)].join("\n").leak()).await;
+        for has_drifted in [false, true] {
+            assert_eq!(api.read(&zone(), "a.b.com", "A").await.unwrap().has_drifted, has_drifted, "{script}");
+        }
+        api.replace(&zone(), &RecordSet { name: "a.b.com", kind: "A", values: &["192.0.2.1".into()] }).await.unwrap();
+        assert_eq!(lines.lock().unwrap().next(), None);
+    }
+}
+
+#[tokio::test]
+async fn unreadable_records_are_not_taken_for_none() {
+    let alias = "GET /2013-04-01/hostedzone/z/rrset?maxitems=1&name=a.b.com&type=A || 200 | <ResourceRecordSet><Name>a.b.com.</Name><Type>A</Type><AliasTarget><DNSName>lb.b.com.</DNSName></AliasTarget></ResourceRecordSet>";
+    let (api, _) = serve(route53_account(), "", alias).await;
+    assert_eq!(api.read(&zone(), "a.b.com", "A").await.unwrap().values, ["lb.b.com."]);
+    for body in ["", "{}", "<html></html>"] {
+        let script = format!("GET /api/v1/servers/s/zones/z?rrset_name=a.b.com.&rrset_type=A || 200 | {body}");
+        let (api, _) = serve(power_dns_account(), "", script.leak()).await;
+        assert!(matches!(api.read(&zone(), "a.b.com", "A").await, Err(ApiError::Unexpected(_))), "{body}");
+    }
 }

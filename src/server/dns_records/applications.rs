@@ -3,9 +3,11 @@
 //! Only a name without records is taken. An owner record marks it, so that records which an admin created are never
 //! changed or deleted. The state lists the names that were taken, so that a later leader can finish a removal.
 
-use super::{GRACE, INTERVAL, PublishError, RETRY, changes};
+use super::{GRACE, INTERVAL, PATIENCE, PublishError, RETRY, wanted};
 use quorumscale_cluster::{Cluster, Concern};
 use quorumscale_config::{Config, LiveConfig};
+use quorumscale_dns::Expected;
+use quorumscale_dns::propagation::{Progress, Verification};
 use quorumscale_dns::provider::{DnsProvider, ProviderError};
 use quorumscale_dns::public_name::{self, Entrances};
 use quorumscale_dns::server_name::ServerName;
@@ -48,11 +50,19 @@ struct Name {
     next: Instant,
     backoff: Backoff,
     zone_missing_since: Option<Instant>,
+    /// Follows the last change that the provider has accepted, unless a later attempt has failed.
+    verification: Option<Verification>,
 }
 
 impl Default for Name {
     fn default() -> Self {
-        Self { attempted: None, next: Instant::now(), backoff: Backoff::new(RETRY, REFRESH), zone_missing_since: None }
+        Self {
+            attempted: None,
+            next: Instant::now(),
+            backoff: Backoff::new(RETRY, REFRESH),
+            zone_missing_since: None,
+            verification: None,
+        }
     }
 }
 
@@ -69,7 +79,9 @@ async fn maintain(cluster: &Cluster, provider: &DnsProvider, server: &str) {
             let entrances = addresses.observe(&view, server).await;
             for domain in &domains {
                 if leads(cluster) {
-                    update(cluster, provider, &entrances, domain, names.entry(domain.clone()).or_default()).await;
+                    let name = names.entry(domain.clone()).or_default();
+                    update(cluster, provider, &entrances, domain, name).await;
+                    report_progress(cluster, domain, name).await;
                 }
             }
         }
@@ -83,7 +95,7 @@ fn leads(cluster: &Cluster) -> bool {
 
 fn first_problem(view: &State) -> Option<String> {
     records::domains(view).find_map(|domain| {
-        let problem = records::get(view, domain)?.problem.as_ref()?;
+        let problem = problem_of(view, domain)?;
         Some(format!("cannot update the records of {domain}: {problem}"))
     })
 }
@@ -109,28 +121,63 @@ async fn update(cluster: &Cluster, provider: &DnsProvider, entrances: &Entrances
     let has_moved = name.zone_missing_since.is_some_and(|since| !was_managed || since.elapsed() > ZONE_GRACE);
     let result = match found {
         Ok(zone) if is_used => publish(cluster, domain, &zone, owner, entrances).await,
-        Ok(zone) => remove(&zone, &owner).await.map(|()| Outcome::Manual).map_err(PublishError::from),
+        Ok(zone) => match zone.release(owner).await {
+            Ok(expected) if was_managed => Ok(Outcome::Managed { expected, patience: Duration::MAX }),
+            result => result.map(|_| Outcome::Manual).map_err(PublishError::from),
+        },
         Err(_) if has_moved => Ok(Outcome::Manual),
         Err(error) => Err(error.into()),
     };
-    let (is_managed, pause) = match &result {
-        Ok(Outcome::Managed) => (true, REFRESH),
-        Ok(Outcome::Manual) => (false, REFRESH),
-        Ok(Outcome::Taken) => (false, name.backoff.delay()),
+    let (view, previous) = (cluster.view(), name.verification.take());
+    let (is_managed, problem, pause) = match result {
+        Ok(Outcome::Managed { expected, patience }) => {
+            name.verification = Some(Verification::follow(previous, provider, expected, patience));
+            name.backoff.reset();
+            // A problem stays until the name servers have the records.
+            (true, problem_of(&view, domain).filter(|_| was_managed), REFRESH)
+        }
+        Ok(Outcome::Manual) => {
+            name.backoff.reset();
+            (false, None, REFRESH)
+        }
+        Ok(Outcome::Taken) => (false, None, name.backoff.next_delay(Duration::ZERO)),
         Ok(Outcome::Interrupted) => return,
-        Err(_) => (records::is_managed(&cluster.view(), domain), name.backoff.delay().min(MAX_RETRY)),
+        Err(error) => {
+            let pause = name.backoff.next_delay(Duration::ZERO).min(MAX_RETRY).max(error.retry_after());
+            (records::is_managed(&view, domain), Some(error.to_string()), pause)
+        }
     };
-    if matches!(result, Ok(Outcome::Managed | Outcome::Manual)) {
-        name.backoff.reset()
-    } else {
-        name.backoff.increase()
-    }
-    let is_stored = report(cluster, domain, is_managed, result.err().map(|error| error.to_string())).await;
+    let is_stored = report(cluster, domain, is_managed, problem).await;
     (name.attempted, name.next) = (Some(wanted), Instant::now() + if is_stored { pause } else { RETRY });
 }
 
+/// Stores whether the name servers have the last change. A former domain is listed until they do.
+async fn report_progress(cluster: &Cluster, domain: &str, name: &mut Name) {
+    let is_removal = name.attempted.as_ref().is_some_and(BTreeSet::is_empty);
+    match name.verification.as_ref().map(Verification::progress) {
+        Some(Progress::Confirmed) => {
+            if report(cluster, domain, !is_removal, None).await && is_removal {
+                *name = Name::default();
+            }
+        }
+        Some(Progress::Overdue(problem)) => {
+            // Someone may have changed the records at the provider.
+            let is_first = problem_of(&cluster.view(), domain).is_none();
+            if report(cluster, domain, true, Some(problem)).await && is_first {
+                name.next = Instant::now();
+            }
+        }
+        Some(Progress::Pending) | None => {}
+    }
+}
+
+fn problem_of(view: &State, domain: &str) -> Option<String> {
+    records::get(view, domain)?.problem.clone()
+}
+
 enum Outcome {
-    Managed,
+    /// The provider has accepted the records or their removal, which is reported if it takes longer than `patience`.
+    Managed { expected: Expected, patience: Duration },
     /// The provider doesn't have the zone, or the application and its records are gone.
     Manual,
     /// The name has other records, which the admin may be about to delete.
@@ -161,7 +208,7 @@ async fn publish(
     owner: String,
     entrances: &Entrances,
 ) -> Result<Outcome, PublishError> {
-    let (owners, current) = (zone.owners().await?, zone.addresses().await?);
+    let (owners, current) = (zone.owners().await?, zone.address_records().await?);
     if !owners.contains(&owner) {
         if !owners.is_empty() || !current.is_empty() || zone.is_alias().await? {
             return Ok(Outcome::Taken);
@@ -173,19 +220,10 @@ async fn publish(
         }
         zone.set_owner(owner).await?;
     }
-    for (kind, values) in changes(&current, &Vec::from_iter(entrances.all.iter().copied()), &entrances.healthy)? {
-        zone.set_addresses(kind, &values).await?;
-    }
-    Ok(Outcome::Managed)
-}
-
-async fn remove(zone: &ServerName, owner: &str) -> Result<(), ProviderError> {
-    if zone.owners().await?.iter().any(|found| found == owner) {
-        zone.set_addresses("A", &[]).await?;
-        zone.set_addresses("AAAA", &[]).await?;
-        zone.remove_owner().await?;
-    }
-    Ok(())
+    let wanted = wanted(&current.addresses(), &Vec::from_iter(entrances.all.iter().copied()), &entrances.healthy)?;
+    // A slow provider must not fail the command that waits for a new application.
+    let patience = if current.is_empty() { Duration::MAX } else { PATIENCE };
+    Ok(Outcome::Managed { expected: zone.reconcile(&current, wanted).await?, patience })
 }
 
 /// Follows the ingresses' addresses, and keeps each one through a restart.
@@ -199,7 +237,7 @@ struct Addresses {
 impl Addresses {
     async fn observe(&mut self, view: &State, server: &str) -> Entrances {
         if self.looked_up.is_none_or(|time| time.elapsed() > SERVER_LOOKUP) {
-            let found = public_name::local_addresses(server).await;
+            let found = public_name::local_addresses(server).await.unwrap_or_default();
             // After a failed lookup, private addresses would replace the public ones.
             if !found.is_empty() {
                 self.server = found;

@@ -6,6 +6,7 @@
 //!
 //! For certificates, [`authoritative`] is the name server that certificate authorities query, [`delegation`] checks
 //! that the domain is delegated to it, and [`update`] sends dynamic updates to an external name server instead.
+//! [`provider`] changes records at a DNS provider, and [`propagation`] checks that its name servers have them.
 
 #![forbid(unsafe_code)]
 
@@ -18,12 +19,15 @@ mod lookup;
 mod managed;
 mod nameserver;
 pub mod overrides;
+pub mod propagation;
 pub mod provider;
 pub mod public_name;
+mod readers;
 mod reverse;
 pub mod server_name;
 mod unasked_records;
 pub mod update;
+mod zones;
 
 pub use config::{DnsConfig, Resolver, config};
 pub use doh::{doh_fault, is_next_dns_profile};
@@ -33,6 +37,7 @@ pub use extra_records::{
 pub use managed::exit_node_entry;
 pub use nameserver::{ResolverProfiles, is_nameserver};
 pub use quorumscale_state::DnsProfile;
+pub use readers::Expected;
 
 use std::path::PathBuf;
 

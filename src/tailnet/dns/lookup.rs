@@ -1,97 +1,112 @@
-//! Queries other name servers.
+//! Sends queries to other name servers.
 
-use hickory_proto::op::{Message, Query, ResponseCode};
+use futures::future::{BoxFuture, select_ok};
+use futures::{FutureExt, StreamExt};
+use hickory_proto::op::{DnsRequest, DnsRequestOptions, Message, Query, ResponseCode};
 use hickory_proto::rr::{Name, RData, RecordType};
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use hickory_resolver::config::{ConnectionConfig, ResolverOpts};
+use hickory_resolver::net::DnsHandle;
+use hickory_resolver::net::runtime::TokioRuntimeProvider;
+use hickory_resolver::{ConnectionProvider, PoolContext, TlsConfig};
+use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
-use tokio::net::UdpSocket;
+use tokio::time::timeout;
 
+pub const PORT: u16 = 53;
 /// The timeout per server, kept short because `configtest` waits for it.
 const TIMEOUT: Duration = Duration::from_secs(2);
-const MAX_SERVERS: usize = 8;
 
 pub fn system_resolvers() -> Vec<SocketAddr> {
-    let text = std::fs::read_to_string("/etc/resolv.conf").unwrap_or_default();
-    let addresses =
-        text.lines().filter_map(|line| line.strip_prefix("nameserver")?.split_whitespace().next()?.parse().ok());
-    addresses.map(|address| SocketAddr::new(address, 53)).collect()
+    let Ok((config, _)) = hickory_resolver::system_conf::read_system_conf() else { return Vec::new() };
+    config.name_servers().iter().map(|server| SocketAddr::new(server.ip, PORT)).collect()
 }
 
-pub async fn query(resolver: SocketAddr, domain: &str, kind: RecordType) -> Option<Message> {
-    let mut request = Message::query();
-    request.metadata.recursion_desired = true;
-    request.add_query(Query::query(Name::from_ascii(format!("{domain}.")).ok()?, kind));
-    let any: IpAddr = if resolver.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
-    let socket = UdpSocket::bind((any, 0)).await.ok()?;
-    socket.connect(resolver).await.ok()?;
-    socket.send(&request.to_vec().ok()?).await.ok()?;
-    let mut buffer = [0; 1500];
-    let length = tokio::time::timeout(TIMEOUT, socket.recv(&mut buffer)).await.ok()?.ok()?;
-    let response = Message::from_vec(&buffer[..length]).ok()?;
-    (response.metadata.id == request.metadata.id && response.metadata.response_code != ResponseCode::Refused)
-        .then_some(response)
+pub fn absolute(name: &str) -> Option<Name> {
+    Name::from_ascii(format!("{name}.")).ok()
 }
 
-/// Returns `None` for errors such as SERVFAIL, which don't mean that the record is missing.
-async fn answer(server: SocketAddr, name: &str, kind: RecordType) -> Option<Message> {
-    let is_answer = |it: &Message| matches!(it.metadata.response_code, ResponseCode::NoError | ResponseCode::NXDomain);
-    query(server, name, kind).await.filter(is_answer)
+pub fn plain(name: &Name) -> String {
+    name.to_ascii().trim_end_matches('.').to_ascii_lowercase()
 }
 
-/// Returns the name servers of the closest zone that contains a name. A resolver would cache a missing record.
-pub async fn authoritative_servers(mut name: &str) -> Vec<SocketAddr> {
-    let mut addresses = Vec::new();
-    while let Some((_, parent)) = name.split_once('.').filter(|_| addresses.is_empty()) {
-        let queries: Vec<_> = system_resolvers().into_iter().map(|it| answer(it, parent, RecordType::NS)).collect();
-        let Some(response) = futures::future::join_all(queries).await.into_iter().flatten().next() else { break };
-        // A wildcard CNAME leads to the servers of another zone.
-        for record in response.answers.into_iter().take(MAX_SERVERS) {
-            let RData::NS(server) = record.data else { break };
-            addresses.extend(tokio::net::lookup_host((server.to_ascii(), 53)).await.into_iter().flatten().next());
+/// Returns a server's complete response, whatever its code. The future is boxed, so that other crates don't compile the
+/// transports again.
+pub fn query(server: SocketAddr, name: &Name, kind: RecordType) -> BoxFuture<'static, Option<Message>> {
+    let request = DnsRequest::from_query(Query::query(name.clone(), kind), DnsRequestOptions::default());
+    let exchange = async move {
+        let context = PoolContext::new(ResolverOpts::default(), TlsConfig::new().ok()?);
+        // The provider's background tasks run until it is dropped.
+        let provider = TokioRuntimeProvider::default();
+        for mut transport in [ConnectionConfig::udp(), ConnectionConfig::tcp()] {
+            transport.port = server.port();
+            let connection = provider.new_connection(server.ip(), &transport, &context).ok()?.await.ok()?;
+            let response = connection.send(request.clone()).next().await?.ok()?.into_message();
+            if !response.metadata.truncation {
+                return Some(response);
+            }
         }
-        name = parent;
-    }
-    addresses
+        None
+    };
+    timeout(TIMEOUT, exchange).map(|result| result.ok().flatten()).boxed()
 }
 
-/// Returns whether a server has a TXT record, or `None` if it doesn't respond.
-pub async fn has_text(server: SocketAddr, name: &str, value: &str) -> Option<bool> {
-    let response = answer(server, name, RecordType::TXT).await?;
-    let is_match = |data: &RData| matches!(data, RData::TXT(text) if text.to_string() == value);
-    // The response is truncated if a service has many hosts.
-    (!response.metadata.truncation).then(|| response.answers.iter().any(|record| is_match(&record.data)))
+/// Queries all servers at once, and returns the first usable response and its sender. Errors such as SERVFAIL or NOTIMP
+/// are never usable, because they don't mean that a record is missing.
+pub async fn first(
+    servers: &[SocketAddr],
+    name: &Name,
+    kind: RecordType,
+    is_usable: &(dyn Fn(&Message) -> bool + Sync),
+) -> Option<(SocketAddr, Message)> {
+    let mut attempts = Vec::new();
+    for server in servers.iter().copied() {
+        attempts.push(query(server, name, kind).map(move |response| {
+            let response = response.filter(|it| is_answer(it) && is_usable(it));
+            response.map(|response| (server, response)).ok_or(())
+        }));
+    }
+    if attempts.is_empty() {
+        return None;
+    }
+    select_ok(attempts).await.ok().map(|(found, _)| found)
 }
 
-/// Returns a name's addresses from the first server that has an answer, or `None` if none has.
-pub async fn addresses(servers: &[SocketAddr], name: &str) -> Option<Vec<IpAddr>> {
-    let is_complete = |it: &Message| !it.metadata.truncation;
-    for server in servers {
-        let (v4, v6) = tokio::join!(answer(*server, name, RecordType::A), answer(*server, name, RecordType::AAAA));
-        if let Some((v4, v6)) = v4.filter(is_complete).zip(v6.filter(is_complete)) {
-            return Some(v4.answers.iter().chain(&v6.answers).filter_map(|record| record.data.ip_addr()).collect());
-        }
-    }
-    None
+pub fn is_answer(response: &Message) -> bool {
+    matches!(response.metadata.response_code, ResponseCode::NoError | ResponseCode::NXDomain)
 }
 
-/// Returns a name's addresses from a server of its zone, or `None` if that takes a resolver, as an alias does.
-pub async fn authoritative_addresses(servers: &[SocketAddr], name: &str) -> Option<Vec<IpAddr>> {
-    for server in servers {
-        let (v4, v6) = tokio::join!(answer(*server, name, RecordType::A), answer(*server, name, RecordType::AAAA));
-        if let Some((v4, v6)) = v4.zip(v6) {
-            let found = Vec::from_iter(v4.answers.iter().chain(&v6.answers).filter_map(|it| it.data.ip_addr()));
-            let is_absent = v4.metadata.authoritative && v4.answers.is_empty() && !v4.metadata.truncation;
-            return (!found.is_empty() || is_absent).then_some(found);
-        }
-    }
-    None
+pub fn is_authoritative(response: &Message) -> bool {
+    response.metadata.authoritative
 }
 
-pub async fn alias_of(servers: &[SocketAddr], name: &str) -> Option<String> {
-    for server in servers {
-        if let Some(response) = answer(*server, name, RecordType::CNAME).await {
-            return response.answers.first().map(|record| record.data.to_string());
-        }
-    }
-    None
+/// Returns true if a resolver or one of the zone's servers has the name's records, and doesn't refer elsewhere.
+pub fn is_conclusive(response: &Message) -> bool {
+    let has = |kind| response.authorities.iter().any(|record| record.record_type() == kind);
+    let is_referral = response.answers.is_empty() && has(RecordType::NS) && !has(RecordType::SOA);
+    is_authoritative(response) || response.metadata.recursion_available && !is_referral
+}
+
+pub fn addresses_in(response: &Message) -> impl Iterator<Item = IpAddr> {
+    response.answers.iter().filter_map(|record| record.data.ip_addr())
+}
+
+/// Returns the end of the chain of aliases in a response.
+pub fn alias_in(response: &Message) -> Option<&Name> {
+    response
+        .answers
+        .iter()
+        .rev()
+        .find_map(|it| if let RData::CNAME(target) = &it.data { Some(&target.0) } else { None })
+}
+
+/// Returns the hosts in the NS records of a zone. A referral has them in the authority section.
+pub fn name_servers_in(response: &Message, zone: &Name) -> Vec<Name> {
+    let records = response.answers.iter().chain(&response.authorities).filter(|record| record.name == *zone);
+    records.filter_map(|it| if let RData::NS(host) = &it.data { Some(host.0.clone()) } else { None }).collect()
+}
+
+/// Returns the addresses that this host's programs get for a name, or none for any failure.
+pub async fn host_addresses(name: &str) -> Vec<IpAddr> {
+    let found = timeout(TIMEOUT, tokio::net::lookup_host((name, 0))).await;
+    found.into_iter().flatten().flatten().map(|address| address.ip()).collect()
 }

@@ -1,14 +1,12 @@
 //! Publishes records at a DNS provider, and waits until its name servers have them.
 
-use crate::lookup;
+use crate::propagation::{NotVisible, Propagation};
+use crate::readers::Readers;
 use crate::update::{UpdateError, UpdateServer};
 pub use quorumscale_dns_api::{Account, Api, Registration, Secret};
 use quorumscale_dns_api::{ApiError, RecordSet, Zone};
-use std::net::SocketAddr;
 use std::time::Duration;
-use tokio::time::{Instant, sleep};
 
-const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// How long to wait if the name servers cannot be queried, because many networks block port 53.
 const BLIND_WAIT: Duration = Duration::from_secs(30);
 /// An admin waits for a test.
@@ -22,9 +20,7 @@ pub struct DnsProvider {
     pub backend: Backend,
     /// `dns.certificates.zone`, which saves the search for the zone of names in it.
     pub zone: Option<String>,
-    pub propagation_timeout: Duration,
-    /// The servers to check instead of the zone's own.
-    pub resolvers: Vec<SocketAddr>,
+    pub propagation: Propagation,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -39,15 +35,16 @@ pub enum ProviderError {
     Api(#[from] ApiError),
     #[error(transparent)]
     Update(#[from] UpdateError),
-    #[error(
-        "the provider accepted the TXT record {name}, but {server} does not have it after {seconds} s: check that the \
-         domain's NS records name this provider, and that this record is not delegated or a CNAME. If that \
-         server has an internal copy of the zone, set dns.challenge.resolvers"
-    )]
-    NotVisible { name: String, server: std::net::IpAddr, seconds: u64 },
+    #[error(transparent)]
+    NotVisible(#[from] NotVisible),
 }
 
 impl ProviderError {
+    /// Returns how long the provider accepts no requests, or zero.
+    pub fn retry_after(&self) -> Duration {
+        if let Self::Api(error) = self { error.retry_after() } else { Duration::ZERO }
+    }
+
     /// Returns true if the search for a zone failed because the provider or the credentials don't have it.
     pub fn is_other_zone(&self) -> bool {
         match self {
@@ -79,52 +76,34 @@ impl DnsProvider {
     }
 
     pub(crate) async fn zone_of(&self, api: &Api, name: &str) -> Result<Zone, ApiError> {
+        api.zone_of(self.start_of_search(name)).await
+    }
+
+    pub(crate) async fn remind_secondaries(&self, name: &str) -> Result<(), ApiError> {
+        let Some(api) = self.full_api() else { return Ok(()) };
+        api.remind_secondaries(self.start_of_search(name)).await
+    }
+
+    /// Returns the name at which the search for a record's zone starts.
+    fn start_of_search<'a>(&'a self, name: &'a str) -> &'a str {
         let known = self.zone.as_deref().filter(|zone| name.ends_with(&format!(".{zone}")));
-        api.zone_of(known.unwrap_or(name.trim_start_matches("_acme-challenge."))).await
+        known.unwrap_or(name.trim_start_matches("_acme-challenge."))
     }
 
-    /// Returns the current addresses of a name, or `None` if no name server responds.
+    /// Returns the addresses of a name in its public zone, or `None` if they are unknown.
     pub async fn addresses(&self, name: &str) -> Option<Vec<std::net::IpAddr>> {
-        lookup::addresses(&self.servers_for(&format!("_.{name}")).await, name).await
-    }
-
-    /// Ends with the system's resolvers, for networks that block port 53.
-    async fn servers_for(&self, name: &str) -> Vec<SocketAddr> {
-        match self.resolvers.is_empty() {
-            true => [lookup::authoritative_servers(name).await, lookup::system_resolvers()].concat(),
-            false => self.resolvers.clone(),
-        }
+        Readers::of(name, &self.propagation.resolvers).await?.public_addresses().await
     }
 
     /// Waits until a CA would find a TXT record.
     pub async fn wait_for(&self, name: &str, value: &str) -> Result<(), ProviderError> {
-        self.observe(name, value).await.map(drop)
-    }
-
-    /// Waits for a TXT record, and returns false if no name server responded.
-    async fn observe(&self, name: &str, value: &str) -> Result<bool, ProviderError> {
-        if self.propagation_timeout.is_zero() || self.is_acme_dns() {
-            return Ok(true);
+        if !self.is_acme_dns() && !self.propagation.wait_for(name, value, BLIND_WAIT, Some(self)).await? {
+            tracing::warn!(
+                name,
+                "no name server has confirmed the challenge: open port 53, or set dns.challenge.resolvers"
+            );
         }
-        let started = Instant::now();
-        let servers =
-            if self.resolvers.is_empty() { lookup::authoritative_servers(name).await } else { self.resolvers.clone() };
-        loop {
-            let queries: Vec<_> = servers.iter().map(|server| lookup::has_text(*server, name, value)).collect();
-            let results = futures::future::join_all(queries).await;
-            match results.iter().position(|result| *result == Some(false)) {
-                Some(index) if started.elapsed() >= self.propagation_timeout => {
-                    let (server, seconds) = (servers[index].ip(), self.propagation_timeout.as_secs());
-                    return Err(ProviderError::NotVisible { name: name.into(), server, seconds });
-                }
-                None if results.contains(&Some(true))
-                    || started.elapsed() >= BLIND_WAIT.min(self.propagation_timeout) =>
-                {
-                    return Ok(results.contains(&Some(true)));
-                }
-                _ => sleep(POLL_INTERVAL).await,
-            }
-        }
+        Ok(())
     }
 
     /// Adds and removes a record in a domain. Returns the remaining steps, or an error if the provider refuses.
@@ -143,8 +122,8 @@ impl DnsProvider {
         // The domain's own challenge record may belong to another ACME client.
         let name = format!("_acme-challenge.quorumscale-test.{domain}");
         self.replace(&name, "TXT", &value).await?;
-        let brief = Self { propagation_timeout: self.propagation_timeout.min(TEST_WAIT), ..self.clone() };
-        let visible = brief.observe(&name, &value[0]).await;
+        let brief = Propagation { timeout: self.propagation.timeout.min(TEST_WAIT), ..self.propagation.clone() };
+        let visible = brief.wait_for(&name, &value[0], TEST_WAIT, Some(self)).await;
         self.replace(&name, "TXT", &[]).await?;
         Ok(match visible {
             Ok(true) => Vec::new(),
@@ -157,10 +136,12 @@ impl DnsProvider {
 
     async fn missing_alias(&self, name: &str, subdomain: &str) -> Option<String> {
         let record = format!("_acme-challenge.{name}");
-        let target = lookup::alias_of(&self.servers_for(&record).await, &record).await;
-        target
-            .is_none_or(|it| !it.starts_with(subdomain))
-            .then(|| format!("add a CNAME record from {record} to {subdomain} in the acme-dns zone"))
+        let step = format!("CNAME record from {record} to {subdomain} in the acme-dns zone");
+        match Readers::of(&record, &self.propagation.resolvers).await?.alias().await {
+            Some(Some(target)) if target.starts_with(subdomain) => None,
+            Some(_) => Some(format!("add a {step}")),
+            None => Some(format!("no name server responded for {name}: check that there is a {step}")),
+        }
     }
 
     /// acme-dns is its own name server, so its records need no time to spread.

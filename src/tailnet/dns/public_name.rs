@@ -2,6 +2,8 @@
 
 use crate::lookup;
 use crate::provider::DnsProvider;
+use crate::readers::Readers;
+use hickory_proto::rr::RecordType;
 use quorumscale_state::{State, apps};
 use quorumscale_util::outbound::is_private;
 use std::collections::BTreeSet;
@@ -9,8 +11,7 @@ use std::net::IpAddr;
 use std::time::Duration;
 use tokio::time::timeout;
 
-const ZONE_TIMEOUT: Duration = Duration::from_secs(2);
-const RESOLVER_TIMEOUT: Duration = Duration::from_secs(2);
+const ZONE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The addresses at which visitors reach the ingresses.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -69,28 +70,31 @@ pub fn is_public(address: &IpAddr) -> bool {
     !is_private(*address) && !address.is_loopback()
 }
 
-/// Returns the addresses of a name that may not exist yet.
+/// Returns the addresses of a name that may not exist yet, or `None` if they are unknown.
 ///
 /// Its zone's servers are asked first. A resolver would cache that the name is missing, often for an hour, and the
 /// admin's browser may use the same resolver.
-pub async fn addresses(name: &str, provider: Option<&DnsProvider>) -> Vec<IpAddr> {
-    let from_zone = async {
-        let servers = match provider.filter(|provider| !provider.resolvers.is_empty()) {
-            Some(provider) => provider.resolvers.clone(),
-            None => lookup::authoritative_servers(name).await,
-        };
-        lookup::authoritative_addresses(&servers, name).await
-    };
+pub async fn addresses(name: &str, provider: Option<&DnsProvider>) -> Option<Vec<IpAddr>> {
+    let resolvers = provider.map(|provider| provider.propagation.resolvers.as_slice()).unwrap_or_default();
+    let from_zone = async { Readers::of(name, resolvers).await?.addresses().await };
     match timeout(ZONE_TIMEOUT, from_zone).await {
-        Ok(Some(found)) => found,
+        Ok(Some(found)) => Some(found),
         _ => local_addresses(name).await,
     }
 }
 
-/// Returns the addresses that this host resolves a name or a URL's host to.
-pub async fn local_addresses(name: &str) -> Vec<IpAddr> {
-    let found = timeout(RESOLVER_TIMEOUT, tokio::net::lookup_host((name, 443))).await;
-    found.into_iter().flatten().flatten().map(|address| address.ip()).collect()
+/// Returns the addresses that this host resolves a name or a URL's host to, or `None` if they are unknown.
+pub async fn local_addresses(name: &str) -> Option<Vec<IpAddr>> {
+    let found = lookup::host_addresses(name).await;
+    (!found.is_empty() || is_denied(name).await).then_some(found)
+}
+
+/// Returns true if a resolver confirms that a name has no address. The C library's errors don't tell that from an outage.
+pub async fn is_denied(name: &str) -> bool {
+    let Some(name) = lookup::absolute(name) else { return true };
+    let response = lookup::first(&lookup::system_resolvers(), &name, RecordType::A, &lookup::is_conclusive).await;
+    // A resolver that answers for the domain itself has no SOA record to deny with.
+    response.is_some_and(|(_, it)| it.authorities.iter().any(|record| record.record_type().is_soa()))
 }
 
 #[cfg(test)]

@@ -1,5 +1,6 @@
 //! Sets TXT records on an external name server using dynamic updates (RFC 2136), signed with TSIG (RFC 8945).
 
+use crate::propagation::{NotVisible, Propagation};
 use hickory_proto::op::{Message, ResponseCode, UpdateMessage, update_message};
 use hickory_proto::rr::rdata::TXT;
 use hickory_proto::rr::rdata::tsig::TsigAlgorithm;
@@ -29,6 +30,7 @@ pub struct UpdateServer {
     pub secret: Sensitive<Vec<u8>>,
     /// How long a change takes to reach the zone's secondary name servers.
     pub propagation_delay: Duration,
+    pub propagation: Box<Propagation>,
 }
 
 /// An update failed or was not confirmed. The client displays the message.
@@ -48,6 +50,12 @@ impl UpdateServer {
             Err(_) => format!("no response within {} s; check that the port is open for TCP", TIMEOUT.as_secs()),
         };
         Err(UpdateError { server: self.server.clone(), reason })
+    }
+
+    /// Waits until a CA would find a TXT record. The delay is all there is to go by if no name server responds.
+    pub async fn wait_for(&self, name: &str, value: &str) -> Result<(), NotVisible> {
+        tokio::time::sleep(self.propagation_delay).await;
+        self.propagation.wait_for(name, value, Duration::ZERO, None).await.map(drop)
     }
 
     async fn update(&self, name: &str, values: &[String]) -> Result<(), Box<dyn Error + Send + Sync>> {
@@ -72,15 +80,17 @@ impl UpdateServer {
         let mut response = vec![0; stream.read_u16().await?.into()];
         stream.read_exact(&mut response).await?;
         attempt.finish();
-        match Message::from_vec(&response)?.metadata.response_code {
+        let message = Message::from_vec(&response)?;
+        match message.metadata.response_code {
             ResponseCode::NoError => {
                 verifier.ok_or("the update was not signed")?.verify(&response)?;
                 Ok(())
             }
-            code => Err(format!(
-                "update rejected with \"{code}\"; check the zone, the key, the key's permissions and the system clock"
-            )
-            .into()),
+            code => {
+                let detail = message.signature.and_then(|it| it.data.error).map(|it| format!(", TSIG error {it:?}"));
+                let remedy = "check the zone, the key, the key's permissions and the system clock";
+                Err(format!("{remedy} (update rejected with \"{code}\"{})", detail.unwrap_or_default()).into())
+            }
         }
     }
 }

@@ -5,6 +5,7 @@ use super::types::FunnelCheckState::{self, Missing, Unverified};
 use super::types::{FunnelCheck, FunnelCheckKind};
 use quorumscale_admin::funnel::is_public;
 use quorumscale_dns::Certificates;
+use quorumscale_dns::delegation::Problem;
 use quorumscale_policy::PolicyView;
 use quorumscale_state::{IngressReport, ReplicaId, State as View};
 use std::collections::BTreeSet;
@@ -16,7 +17,7 @@ type Finding = (FunnelCheckState, String);
 pub struct LocalDns {
     pub replica: ReplicaId,
     pub certificates: Certificates,
-    pub delegation_problem: Option<String>,
+    pub delegation_problem: Option<Problem>,
 }
 
 /// Returns the checks in the order in which to fix them.
@@ -73,7 +74,8 @@ fn dns(view: &View, local: &LocalDns) -> Finding {
     let domain = view.base_domain();
     match (&local.certificates, &local.delegation_problem) {
         _ if !is_public(domain) => (Missing, "Set a public base domain first.".into()),
-        (Certificates::NameServer, Some(problem)) => (Missing, sentence(problem)),
+        (Certificates::NameServer, Some(Problem::Broken(problem))) => (Missing, sentence(problem)),
+        (Certificates::NameServer, Some(unchecked)) => (Unverified, sentence(&unchecked.to_string())),
         (Certificates::NameServer, None) => (FunnelCheckState::Ok, format!("The replicas serve the zone {domain}.")),
         (Certificates::Nowhere, _) => (
             Missing,

@@ -2,6 +2,7 @@
 
 use super::*;
 use quorumscale_api::types::LocalSettings;
+use quorumscale_dns::delegation::Problem;
 use quorumscale_dns::{Certificates, DnsSettings};
 use quorumscale_state::testing::ingress_report;
 use quorumscale_state::{FunnelEdit, IngressReport};
@@ -72,7 +73,18 @@ async fn dns_check_follows_the_configuration() {
     let world = enabled().await;
     for (certificates, problem, state, text) in [
         (Certificates::Nowhere, None, "missing", "delegate example.com"),
-        (Certificates::NameServer, Some("example.com is not delegated"), "missing", "example.com is not delegated."),
+        (
+            Certificates::NameServer,
+            Some(Problem::Broken("example.com is not delegated".into())),
+            "missing",
+            "example.com is not delegated.",
+        ),
+        (
+            Certificates::NameServer,
+            Some(Problem::Unchecked("example.com".into())),
+            "unverified",
+            "dns.authoritative.resolvers.",
+        ),
         (Certificates::NameServer, None, "ok", "serve the zone"),
         (Certificates::Command("/bin/true".into()), None, "unverified", "to 192.0.2.1."),
     ] {
@@ -80,7 +92,7 @@ async fn dns_check_follows_the_configuration() {
             dns: watch::channel(Arc::new(DnsSettings { certificates, ..DnsSettings::default() })).1,
             derp_map: watch::channel(Arc::default()).1,
             certificate_end: Arc::new(|| None),
-            delegation_problem: watch::channel(problem.map(String::from)).1,
+            delegation_problem: watch::channel(problem).1,
             messages: Default::default(),
         };
         let world = World { api: world.api.clone().layer(axum::Extension(local)), ..world.clone() };

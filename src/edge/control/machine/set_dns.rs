@@ -56,6 +56,10 @@ impl IntoResponse for SetDnsError {
                 let retry_after = [(header::RETRY_AFTER, seconds.to_string())];
                 return (StatusCode::TOO_MANY_REQUESTS, retry_after, text).into_response();
             }
+            Self::Provider(error) if !error.retry_after().is_zero() => {
+                let retry_after = [(header::RETRY_AFTER, (error.retry_after().as_secs() + 1).to_string())];
+                return (StatusCode::TOO_MANY_REQUESTS, retry_after, text).into_response();
+            }
             Self::Publish(_) | Self::Update(_) | Self::Provider(_) => StatusCode::BAD_GATEWAY,
             Self::Write(_) | Self::Interrupted | Self::ProviderChanged => StatusCode::SERVICE_UNAVAILABLE,
         };

@@ -178,9 +178,11 @@ pub async fn check(config: &Config) -> Result<Vec<String>, ProviderError> {
     let domain = &config.dns.base_domain;
     match (config.provider_for_nodes(), &config.dns.authoritative) {
         (Some(provider), _) => provider.test(domain).await,
-        (None, Some(own)) => {
-            Ok(delegation::problem(domain, &own.zone.name_servers, &own.resolvers).await.into_iter().collect())
-        }
+        (None, Some(own)) => Ok(delegation::problem(domain, &own.zone.name_servers, &own.resolvers)
+            .await
+            .iter()
+            .map(ToString::to_string)
+            .collect()),
         (None, None) => Ok(Vec::new()),
     }
 }

@@ -99,7 +99,7 @@ async fn describe(options: &Options, view: &View, domain: &str) -> FunnelDomain 
         "AllowFunnel": {&target: true},
     });
     let command = format!("echo '{config}' | sudo tailscale serve set-raw");
-    FunnelDomain { domain: domain.into(), hosts, dns_problem: dns_problem(view, domain).await, command }
+    FunnelDomain { domain: domain.into(), hosts, dns_problem: dns_problem(options, view, domain).await, command }
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -124,12 +124,15 @@ fn check_host(options: &Options, view: &View, host: &DomainHost) -> Result<(), H
     }
 }
 
-async fn dns_problem(view: &View, domain: &str) -> Option<String> {
-    let found = quorumscale_dns::public_name::local_addresses(domain).await;
+async fn dns_problem(options: &Options, view: &View, domain: &str) -> Option<String> {
+    let provider = options.settings.config(view).https.provider;
+    let found = quorumscale_dns::public_name::addresses(domain, provider.as_ref()).await;
+    let (is_unknown, found) = (found.is_none(), found.unwrap_or_default());
     let ours: Vec<_> =
         view.replicas().filter_map(|it| view.ingress_report(it.id)).flat_map(|it| it.addresses.clone()).collect();
     let problem = match (found.iter().find(|ip| !ours.contains(ip)), ours.iter().find(|ip| !found.contains(ip))) {
         _ if ours.is_empty() => return Some("no replica has a public address for Funnel yet".into()),
+        _ if is_unknown => "does not resolve on this replica, and no name server has an answer".into(),
         _ if found.is_empty() => "does not resolve".into(),
         (Some(other), _) => format!("points at {other}, which is not a replica"),
         (None, Some(missing)) if found.iter().any(|ip| ip.is_ipv4() == missing.is_ipv4()) => {

@@ -6,19 +6,20 @@
 use super::certificate_cache;
 use super::renewal_info::certificate_identifier;
 use super::schedule::renewal;
-use super::transport::AcmeHttp;
+use super::transport::{AcmeHttp, TransportError};
 use instant_acme::{
     Account, AccountBuilder, AuthorizationStatus, ChallengeStatus, ChallengeType, ExternalAccountKey, Identifier, Key,
     NewAccount, NewOrder, Order, OrderStatus, Problem, RetryPolicy,
 };
 use quorumscale_cluster::{Cluster, Unavailable, WriteError};
 use quorumscale_config::{Acme, AcmeChallenge};
+use quorumscale_dns::provider::ProviderError;
 use quorumscale_state::{
     Certificate, CertificateChallenge, CertificateId, CertificateOrder, CertificateStep, Command, IssuedCertificate,
     Time, apps,
 };
-use quorumscale_util::boxed;
 use quorumscale_util::sensitive::Sensitive;
+use quorumscale_util::{boxed, reason};
 use rcgen::{CertificateParams, DistinguishedName, KeyPair};
 use rustls::pki_types::{PrivateKeyDer, PrivatePkcs8KeyDer};
 use std::time::Duration;
@@ -253,6 +254,10 @@ impl OrderAttempt {
         if let Some(replaced) = record.issued.as_ref().and_then(|issued| certificate_identifier(&issued.chain)) {
             match account.new_order(&new().replaces(replaced)).await {
                 Err(instant_acme::Error::Api(problem)) if is_transient(&problem) => return Err(problem.into()),
+                // The CA has not rejected anything, and an order without the reference counts against its limits.
+                Err(instant_acme::Error::Other(error)) if error.is::<TransportError>() => {
+                    return Err(instant_acme::Error::Other(error));
+                }
                 Err(error) => {
                     tracing::debug!(%error, "the CA rejected the replacement order, placing a new order instead")
                 }
@@ -309,16 +314,18 @@ impl OrderAttempt {
 
     /// Replaces the challenge record at the DNS provider, and waits until the CA would find it.
     async fn set_record(&self, values: &[String]) -> Result<(), OrderError> {
-        let failed = |reason| OrderError::Ca { reason, ends_order: false, retry_delay: None };
+        let failure = |reason, retry_delay| OrderError::Ca { reason, ends_order: false, retry_delay };
+        let failed =
+            |error: ProviderError| failure(error.to_string(), Some(error.retry_after()).filter(|it| !it.is_zero()));
         let provider = self
             .https
             .provider
             .as_ref()
-            .ok_or_else(|| failed("DNS-01 needs the setting dns.challenge.provider".into()))?;
+            .ok_or_else(|| failure("DNS-01 needs the setting dns.challenge.provider".into(), None))?;
         let name = format!("_acme-challenge.{}", self.id.host_name);
-        provider.replace(&name, "TXT", values).await.map_err(|error| failed(error.to_string()))?;
+        provider.replace(&name, "TXT", values).await.map_err(failed)?;
         let Some(value) = values.first() else { return Ok(()) };
-        provider.wait_for(&name, value).await.map_err(|error| failed(error.to_string()))
+        provider.wait_for(&name, value).await.map_err(failed)
     }
 
     /// Returns the reason that validation failed. The reason is read from the challenge, because the order may omit it.
@@ -368,37 +375,43 @@ impl OrderAttempt {
         let (reason, ends_order) = match &error {
             instant_acme::Error::Api(problem) => (self.describe(problem), !is_transient(problem)),
             instant_acme::Error::Timeout(_) => ("timed out waiting for the CA".into(), false),
-            error => (
-                format!("{error}: every replica must be able to reach {} and trust its certificate", self.id.directory),
-                false,
-            ),
+            error => {
+                let (directory, error) = (&self.id.directory, reason::quote(error, &[]));
+                (format!("every replica must be able to reach {directory} and trust its certificate ({error})"), false)
+            }
         };
-        OrderError::Ca { reason, ends_order, retry_delay: self.client.retry_delay() }
+        // A CA that is slow to validate or issue names the time of the next poll.
+        let next_poll = match error {
+            instant_acme::Error::Timeout(next) => {
+                next.map(|it| it.saturating_duration_since(std::time::Instant::now()))
+            }
+            _ => None,
+        };
+        OrderError::Ca { reason, ends_order, retry_delay: self.client.retry_delay().max(next_poll) }
     }
 
-    /// Explains why the CA refused to create an account.
+    /// Explains why the CA refused to create an account. CAs use general types such as "malformed" for a missing contact
+    /// or a used binding, so the remedy then has every setting that can be the cause.
     fn account_refusal(&self, problem: &Problem) -> OrderError {
-        let (kind, detail) = (kind(problem), detail(problem));
-        // Google Trust Services reports a missing contact as "malformed", so the type alone is not enough.
-        let text = format!("{kind} {detail}").to_lowercase();
-        let is_about_contact = text.contains("contact") || text.contains("email");
-        let remedy = match (&self.config.email, &self.config.external_account) {
-            (None, _) if is_about_contact => "set acme_email".into(),
-            (Some(email), _) if is_about_contact => format!("check acme_email ({email})"),
-            (_, Some(_)) => {
-                "check acme_eab_kid and acme_eab_hmac_key. Many CAs accept them only once, so you may need new ones"
-                    .into()
-            }
-            (_, None) if kind == "externalAccountRequired" => return permanent_failure(self.describe(problem)),
-            (_, None) => "check acme_url".to_owned(),
+        let contact = match &self.config.email {
+            Some(email) => format!("check acme_email ({email})"),
+            None => "set acme_email".into(),
         };
-        permanent_failure(format!("the CA refused to create an account: {kind:?}: {detail}: {remedy}"))
+        let remedy = match (kind(problem), &self.config.external_account) {
+            ("invalidContact" | "unsupportedContact", _) => contact,
+            ("externalAccountRequired", None) => return permanent_failure(self.describe(problem)),
+            (_, Some(_)) => {
+                format!("{contact}, or get a new acme_eab_kid and acme_eab_hmac_key, which many CAs accept only once")
+            }
+            (_, None) => format!("{contact}, or check acme_url"),
+        };
+        let reason = format!("{remedy} (the CA refused to create an account: {})", quote(problem));
+        OrderError::Ca { reason, ends_order: true, retry_delay: self.client.retry_delay() }
     }
 
     fn describe(&self, problem: &Problem) -> String {
-        let (kind, detail) = (kind(problem), detail(problem));
         let name = &self.id.host_name;
-        let remedy = match (kind, self.config.challenge) {
+        let remedy = match (kind(problem), self.config.challenge) {
             ("unauthorized" | "incorrectResponse" | "dns", AcmeChallenge::Dns) => {
                 format!("public DNS must serve _acme-challenge.{name} from dns.challenge.provider")
             }
@@ -426,9 +439,9 @@ impl OrderAttempt {
                     .into()
             }
             ("invalidContact" | "unsupportedContact", _) => "check acme_email".into(),
-            _ => return format!("the CA returned {kind:?}: {detail}"),
+            _ => return format!("the CA returned {}", quote(problem)),
         };
-        format!("the CA returned {kind:?}: {detail}: {remedy}")
+        format!("{remedy} (the CA returned {})", quote(problem))
     }
 
     fn challenge_name(&self) -> &'static str {
@@ -458,8 +471,12 @@ fn kind(problem: &Problem) -> &str {
     kind.strip_prefix("urn:ietf:params:acme:error:").unwrap_or(kind)
 }
 
-fn detail(problem: &Problem) -> &str {
-    problem.detail.as_deref().unwrap_or("no details").trim_end_matches('.')
+/// Returns the CA's own words. The cause is often only in a subproblem.
+fn quote(problem: &Problem) -> String {
+    let details = problem.detail.iter().chain(problem.subproblems.iter().filter_map(|it| it.detail.as_ref()));
+    let kind = Some(kind(problem)).filter(|kind| !kind.is_empty()).map(|kind| format!("{kind:?}"));
+    let parts = Vec::from_iter(kind.as_deref().into_iter().chain(details.map(|it| it.trim_end_matches('.'))));
+    if parts.is_empty() { "no details".into() } else { reason::quote(parts.join(": "), &[]) }
 }
 
 /// Returns an error that abandons the order.

@@ -4,7 +4,7 @@
 //! The request does not go through `instant_acme::Account::renewal_info`, which needs an account and
 //! rejects responses without `Retry-After`. A certificate imported from Headscale has no account yet.
 
-use super::transport::{LIMITS, retry_after};
+use super::transport::{LIMITS, describe, retry_after};
 use bytes::Bytes;
 use http::{HeaderMap, Request, StatusCode};
 use instant_acme::CertificateIdentifier;
@@ -43,7 +43,8 @@ impl RenewalInfo {
                 // Keep the previous recommendation.
                 Err(error) => {
                     tracing::info!("failed to fetch renewal information from the CA: {error}");
-                    (self.renew_at, HOUR)
+                    let requested = if let FetchError::Status { retry_after, .. } = error { retry_after } else { None };
+                    (self.renew_at, requested.unwrap_or_default().clamp(HOUR, DAY))
                 }
             };
             if let Some(at) = renew_at.filter(|_| renew_at != self.renew_at) {
@@ -98,8 +99,8 @@ enum FetchError {
     InvalidUrl { url: String, error: http::Error },
     #[error(transparent)]
     Http(#[from] HttpError),
-    #[error("{url} returned {status}")]
-    Status { url: String, status: StatusCode },
+    #[error("{url} returned {response}")]
+    Status { url: String, response: String, retry_after: Option<Duration> },
     #[error("{url}: {error}")]
     InvalidResponse { url: String, error: serde_json::Error },
 }
@@ -121,7 +122,8 @@ async fn get<T: DeserializeOwned>(http: &HttpClient, url: &str) -> Result<(Heade
         Request::get(url).body(Bytes::new()).map_err(|error| FetchError::InvalidUrl { url: url.into(), error })?;
     let (head, body) = http.send(request).await?.into_parts();
     if head.status != StatusCode::OK {
-        return Err(FetchError::Status { url: url.into(), status: head.status });
+        let (response, retry_after) = (describe(head.status, &body), retry_after(&head.headers));
+        return Err(FetchError::Status { url: url.into(), response, retry_after });
     }
     let read = serde_json::from_slice(&body).map_err(|error| FetchError::InvalidResponse { url: url.into(), error })?;
     Ok((head.headers, read))

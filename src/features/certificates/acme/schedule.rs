@@ -15,7 +15,7 @@ const PAUSES: [Duration; 4] = [MINUTE, MINUTE.saturating_mul(10), MINUTE.saturat
 const MIN_URGENT_PAUSE: Duration = MINUTE.saturating_mul(15);
 
 /// The maximum delay that the CA can request. Anything longer is assumed to be a mistake.
-const MAX_PAUSE: Duration = DAY.saturating_mul(7);
+pub const MAX_PAUSE: Duration = DAY.saturating_mul(7);
 
 /// Returns the renewal time for a certificate issued at `now`. Renewal is due when a third of the lifetime remains, or
 /// slightly earlier, depending on `jitter` (0 to 1).

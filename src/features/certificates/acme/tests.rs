@@ -267,19 +267,38 @@ async fn new_account_includes_contact() {
         let (directory, mut requests, mut orders) = strict_ca(false).await;
         let mut acme = acme_at(&directory, AcmeChallenge::TlsAlpn);
         acme.config.external_account = external_account;
-        for (email, reason) in [
-            (None, "at least one contact: set acme_email"),
-            (Some("admin@invalid"), "Bad domain: check acme_email (admin@invalid)"),
-            (Some("admin@example.com"), "the CA rejected the order without giving a reason"),
+        for (email, remedy, reason) in [
+            (None, "set acme_email", "at least one contact)"),
+            (Some("admin@invalid"), "check acme_email (admin@invalid) (", "Bad domain)"),
+            (Some("admin@example.com"), "", "the CA rejected the order without giving a reason"),
         ] {
             acme.config.email = email.map(String::from);
             acme.attempt(&acme.record()).await;
             let found = acme.record().trouble.unwrap().reason;
-            assert!(found.ends_with(reason), "{found}");
+            assert!(found.starts_with(remedy) && found.ends_with(reason), "{found}");
             let is_bound = requests.try_recv().unwrap()["externalAccountBinding"].is_object();
             assert_eq!(is_bound, acme.config.external_account.is_some());
         }
         assert!(requests.is_empty() && orders.try_recv().is_ok() && acme.record().account_key.is_some());
+    }
+}
+
+#[tokio::test]
+async fn any_refusal_is_quoted_and_its_delay_is_honored() {
+    let subproblem = r#"{"type": "new", "detail": "See below.", "subproblems": [{"detail": "No\u001b[2J way."}]}"#;
+    for (status, body, expected) in [
+        (503, r#"{"type": "urn:ietf:params:acme:error:serverInternal"}"#, r#"the CA returned "serverInternal": 503"#),
+        (429, r#"{"message": "Slow down"}"#, "the CA returned 429 Too Many Requests: Slow down"),
+        (502, "<html><title>Maintenance</title></html>", "returned 502 Bad Gateway: Maintenance"),
+        (403, subproblem, r#""new": See below: No [2J way"#),
+    ] {
+        let refuse = async move || (StatusCode::from_u16(status).unwrap(), [(header::RETRY_AFTER, "7200")], body);
+        let (directory, _orders) = failing_ca_with(true, post(refuse)).await;
+        let acme = acme_at(&directory, AcmeChallenge::TlsAlpn);
+        acme.attempt(&acme.record()).await;
+        let trouble = acme.record().trouble.unwrap();
+        assert!(trouble.reason.contains(expected), "{}", trouble.reason);
+        assert!(trouble.next.since(acme.cluster.now()) > Duration::from_secs(7000), "{status}");
     }
 }
 

@@ -1,11 +1,13 @@
 //! Sends the ACME library's requests to the CA with this server's own HTTP client.
 
+use super::schedule::MAX_PAUSE;
 use bytes::Bytes;
-use http::{HeaderMap, Request, StatusCode, header};
+use http::{HeaderMap, Request, StatusCode};
 use http_body_util::BodyExt;
 use instant_acme::{BodyWrapper, BytesResponse, Error, HttpClient};
-use quorumscale_util::http_client::{self, RequestLimits};
-use serde::de::IgnoredAny;
+use quorumscale_util::http_client::{self, HttpError, RequestLimits};
+use quorumscale_util::reason;
+use serde_json::{Map, Value};
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -13,6 +15,15 @@ use std::time::Duration;
 /// The time and size limits for requests to the CA. Most responses are a few hundred bytes, and a certificate chain is
 /// a few kilobytes.
 pub const LIMITS: RequestLimits = RequestLimits { time: Duration::from_secs(30), body: 256 * 1024 };
+
+/// A request did not get a response from the CA itself.
+#[derive(Debug, thiserror::Error)]
+pub enum TransportError {
+    #[error(transparent)]
+    Http(HttpError),
+    #[error("{host} returned {}", describe(*.status, .body))]
+    Status { host: String, status: StatusCode, body: Bytes },
+}
 
 /// The HTTP client for a single order attempt.
 #[derive(Clone)]
@@ -38,13 +49,21 @@ impl AcmeHttp {
         let host = head.uri.host().unwrap_or_default().to_owned();
         let Ok(body) = body.collect().await;
         let response = self.http.send(Request::from_parts(head, body.to_bytes())).await;
-        let (parts, body) = response.map_err(|error| Error::Other(error.into()))?.into_parts();
-        if matches!(parts.status, StatusCode::TOO_MANY_REQUESTS | StatusCode::SERVICE_UNAVAILABLE) {
-            *self.retry_delay.lock().unwrap_or_else(PoisonError::into_inner) = retry_after(&parts.headers);
-        }
-        // A CA reports errors as JSON, so any other error body came from a different server.
-        if !parts.status.is_success() && serde_json::from_slice::<IgnoredAny>(&body).is_err() {
-            return Err(Error::Other(format!("{host} returned {}", parts.status).into()));
+        let (parts, mut body) =
+            response.map_err(|error| Error::Other(TransportError::Http(error).into()))?.into_parts();
+        let status = parts.status;
+        if !status.is_success() {
+            if let Some(delay) = retry_after(&parts.headers) {
+                *self.retry_delay.lock().unwrap_or_else(PoisonError::into_inner) = Some(delay);
+            }
+            // A CA reports errors as JSON, so any other error body came from a different server.
+            let Ok(mut problem) = serde_json::from_slice::<Map<String, Value>>(&body) else {
+                return Err(Error::Other(TransportError::Status { host, status, body }.into()));
+            };
+            // These fields are optional, and the library passes on nothing else.
+            problem.insert("status".into(), status.as_u16().into());
+            problem.entry("detail").or_insert_with(|| describe(status, &body).into());
+            body = Value::Object(problem).to_string().into();
         }
         Ok(BytesResponse { parts, body: Box::new(body) })
     }
@@ -59,12 +78,12 @@ impl HttpClient for AcmeHttp {
     }
 }
 
-/// Parses the `Retry-After` header, which contains either a number of seconds or a date (RFC 9110, section 10.2.3).
 pub fn retry_after(headers: &HeaderMap) -> Option<Duration> {
-    let text = headers.get(header::RETRY_AFTER)?.to_str().ok()?.trim();
-    if let Ok(seconds) = text.parse() {
-        return Some(Duration::from_secs(seconds));
-    }
-    let date = jiff::fmt::rfc2822::DateTimeParser::new().parse_timestamp(text).ok()?;
-    date.duration_since(quorumscale_state::Time::cluster_now().to_jiff()).try_into().ok()
+    http_client::retry_after_up_to(headers, MAX_PAUSE)
+}
+
+/// Returns the status of an error response, and the reason in its body.
+pub fn describe(status: StatusCode, body: &[u8]) -> String {
+    let text = reason::of_body(body, &[]);
+    if text.is_empty() { status.to_string() } else { format!("{status}: {text}") }
 }

@@ -16,14 +16,14 @@ use quorumscale_admin::diagnose::FindingStatus;
 use quorumscale_admin::error::OperationError;
 use quorumscale_cluster::{Cluster, WriteContext};
 use quorumscale_config::Config;
-use quorumscale_dns::public_name::{self, Entrances};
+use quorumscale_dns::public_name::{self, Entrances, Misdirected};
 use quorumscale_state::State as View;
 use quorumscale_state::apps::{App, records};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 use std::time::Duration;
-use steps::{Finding, Upkeep};
+use steps::{Finding, Reading, Upkeep};
 
 /// How long a provider's name servers may take to serve a new record.
 const PROPAGATION: Duration = Duration::from_secs(5 * 60);
@@ -145,15 +145,24 @@ async fn dns(cluster: &Cluster, config: &Config, view: &View, app: &App, has_cer
     let (mut found, server) =
         tokio::join!(public_name::addresses(domain, provider), public_name::local_addresses(config.server_url.host()));
     // The CA has found the name, so it may exist only in this network.
-    if found.is_empty() && has_certificate && provider.is_none() {
-        found = public_name::local_addresses(domain).await;
+    if found.as_ref().is_some_and(Vec::is_empty) && has_certificate && provider.is_none() {
+        found = public_name::local_addresses(domain).await.or(found);
     }
+    let entrances = Entrances::of(view, server.as_deref().unwrap_or_default());
+    let reading = match &found {
+        // Without the server's addresses, a load balancer looks like a stranger.
+        Some(found) if server.is_none() && matches!(entrances.check(found), Err(Misdirected::Elsewhere(_))) => {
+            Reading::Unknown { name: config.server_url.host(), has_certificate }
+        }
+        Some(found) => Reading::Addresses(found),
+        None => Reading::Unknown { name: domain, has_certificate },
+    };
     let creator = provider.filter(|provider| provider.full_api().is_some() && cluster.is_production());
     let upkeep = match creator {
         Some(creator) => Upkeep::of(creator.name, records::get(view, domain), cluster.now() - PROPAGATION),
         None => Upkeep::Manual,
     };
-    steps::dns(domain, &found, &Entrances::of(view, &server), upkeep)
+    steps::dns(domain, reading, &entrances, upkeep)
 }
 
 fn access(options: &Options, view: &View, app: &App) -> Finding {

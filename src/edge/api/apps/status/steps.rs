@@ -59,12 +59,29 @@ impl<'a> Upkeep<'a> {
     }
 }
 
-pub fn dns(domain: &str, found: &[IpAddr], entrances: &Entrances, upkeep: Upkeep<'_>) -> Finding {
+/// The result of looking a domain up.
+#[derive(Clone, Copy)]
+pub enum Reading<'a> {
+    Addresses(&'a [IpAddr]),
+    /// No name server has an answer for `name`. A certificate shows that the domain has worked.
+    Unknown {
+        name: &'a str,
+        has_certificate: bool,
+    },
+}
+
+pub fn dns(domain: &str, reading: Reading<'_>, entrances: &Entrances, upkeep: Upkeep<'_>) -> Finding {
+    let found = if let Reading::Addresses(found) = reading { found } else { &[] };
     let (wanted, current) = (list(entrances.healthy.iter()), format!("{domain} points at {}", list(found.iter())));
     let lacks = |ip: &IpAddr| !found.contains(ip) && found.iter().any(|other| other.is_ipv4() == ip.is_ipv4());
     let (state, finding, fix) = match entrances.check(found) {
         Ok(()) if entrances.healthy.is_empty() => (Done, current, String::new()),
         _ if entrances.healthy.is_empty() => return (Blocked, "Needs a ready ingress.".into()),
+        _ if let Reading::Unknown { name, has_certificate } = reading => (
+            if has_certificate { Warning } else { Failed },
+            format!("{domain} cannot be checked, because no name server has an answer for {name}"),
+            format!(" Give it an address record for each of {wanted}, or check this replica's resolver."),
+        ),
         Ok(()) if found.iter().all(|ip| entrances.down.contains(ip)) => {
             (Failed, format!("{current}, where no ingress is ready"), format!(" Point it at {wanted}."))
         }
@@ -151,9 +168,12 @@ mod tests {
             ("203.0.113.1 203.0.113.2", failing, Warning, "the token was refused"),
         ];
         for (found, upkeep, expected, text) in cases {
-            let (state, message) = dns("wiki.example.com", &ips(found), &entrances, upkeep);
+            let (state, message) = dns("wiki.example.com", Reading::Addresses(&ips(found)), &entrances, upkeep);
             assert!(state == expected && message.contains(text), "{found}: {state:?} {message}");
         }
+        let unknown = Reading::Unknown { name: "wiki.example.com", has_certificate: true };
+        let (state, message) = dns("wiki.example.com", unknown, &entrances, Manual);
+        assert!(state == Warning && message.contains("cannot be checked"), "{state:?} {message}");
     }
 
     #[test]

@@ -113,7 +113,9 @@ impl Publisher {
         match (self.provider.get(), self.certificates.get()) {
             (Some(provider), _) => provider.wait_for(&record.name, &request.value).await?,
             (None, Certificates::Command(_) | Certificates::Provider) => {}
-            (None, Certificates::Update(server)) => tokio::time::sleep(server.propagation_delay).await,
+            (None, Certificates::Update(server)) => {
+                server.wait_for(&record.name, &request.value).await.map_err(ProviderError::from)?
+            }
             (None, Certificates::NameServer | Certificates::Nowhere) => {
                 self.cluster.applied_everywhere(PROPAGATION_TIMEOUT).await
             }

@@ -10,6 +10,7 @@ use quorumscale_config::{AcmeChallenge, Config, LiveConfig, Tls};
 use quorumscale_dns::provider::DnsProvider;
 use quorumscale_dns::public_name::{self, Entrances, Misdirected};
 use quorumscale_dns::server_name::ServerName;
+use quorumscale_state::apps::records;
 use quorumscale_state::{CertificateStep, Command, IngressHealth};
 use quorumscale_util::backoff::Backoff;
 use quorumscale_util::live::Live;
@@ -24,6 +25,9 @@ const MIN_PAUSE: Duration = Duration::from_secs(1);
 const MAX_PAUSE: Duration = Duration::from_secs(10);
 /// How long to wait for the DNS record before ordering anyway, because the CA may see a name that this replica doesn't.
 const PATIENCE: Duration = Duration::from_secs(15 * 60);
+/// The same, while the provider or the name servers have no answer.
+const DOUBT: Duration = Duration::from_secs(2 * 60);
+const FIRST_ZONE_RETRY: Duration = Duration::from_secs(10);
 /// How long the provider's answer about a zone is used. deSEC allows 2,000 requests per day.
 const ZONE_CHECK: Duration = Duration::from_secs(15 * 60);
 
@@ -40,13 +44,17 @@ enum Outlook {
     /// The name points at an unknown address, which may be a load balancer's.
     Doubtful,
     Hopeless,
+    /// The provider or the name servers have no answer.
+    Unknown,
 }
 
 /// The challenge for a domain, and what it was chosen from.
 struct Method {
     provider: Option<DnsProvider>,
     challenge: AcmeChallenge,
-    chosen: Instant,
+    /// Is set while the provider has no answer, and the challenge is a guess.
+    retry: Option<Backoff>,
+    expires: Instant,
 }
 
 impl Orders {
@@ -61,7 +69,7 @@ impl Orders {
         let https = Live::derived(&self.config, |config| config.https.clone());
         let mut acme = Acme::new(&config.ca.for_name(domain.clone(), AcmeChallenge::TlsAlpn), https, &self.cluster);
         let (mut info, mut backoff) = (RenewalInfo::default(), Backoff::new(MIN_PAUSE, MAX_PAUSE));
-        let (mut method, mut was_good) = (None::<Method>, None);
+        let (mut method, mut was_good, mut unknown_since) = (None::<Method>, None, None);
         loop {
             let (record, now) = (acme.record(), self.cluster.now());
             let renewal = match &record.issued {
@@ -71,18 +79,24 @@ impl Orders {
             if renewal <= now {
                 let config = self.config();
                 let has_new_provider = method.as_ref().is_some_and(|it| it.provider != config.https.provider);
-                let current = match method.take().filter(|it| !has_new_provider && it.chosen.elapsed() < ZONE_CHECK) {
-                    Some(current) => current,
-                    None => Method::choose(&config, &domain).await,
+                let current = match method.take().filter(|_| !has_new_provider) {
+                    Some(current) if Instant::now() < current.expires => current,
+                    previous => self.choose_method(&config, &domain, previous).await,
                 };
+                let is_guess = current.retry.is_some();
                 acme.config.challenge = method.insert(current).challenge;
-                let outlook = self.outlook(&config, &acme).await;
+                let outlook = match self.outlook(&config, &acme).await {
+                    Outlook::Doubtful if is_guess => Outlook::Unknown,
+                    outlook => outlook,
+                };
+                unknown_since = (outlook == Outlook::Unknown).then(|| unknown_since.unwrap_or_else(Instant::now));
                 // Only the first improvement cancels the backoff, so that a flapping name can't exhaust the CA's limit.
                 if has_new_provider || (was_good == Some(false) && outlook == Outlook::Good) {
                     acme.try_now().await;
                 }
                 was_good = Some(was_good == Some(true) || outlook == Outlook::Good);
-                let may_work = outlook != Outlook::Hopeless || record.issued.is_some() || started.elapsed() > PATIENCE;
+                let has_chance = outlook != Outlook::Hopeless && unknown_since.is_none_or(|it| it.elapsed() > DOUBT);
+                let may_work = has_chance || record.issued.is_some() || started.elapsed() > PATIENCE;
                 if may_work && is_due(&acme.record(), renewal, self.cluster.now()) {
                     self.attempt(&acme).await;
                 }
@@ -106,8 +120,10 @@ impl Orders {
         if awaits_ingress || !view.funnel_ports().contains(&443) {
             return Outlook::Hopeless;
         }
-        let found = public_name::addresses(&acme.id.host_name, config.https.provider.as_ref()).await;
-        let server = public_name::local_addresses(config.server_url.host()).await;
+        let Some(found) = public_name::addresses(&acme.id.host_name, config.https.provider.as_ref()).await else {
+            return Outlook::Unknown;
+        };
+        let server = public_name::local_addresses(config.server_url.host()).await.unwrap_or_default();
         match Entrances::of(&view, &server).check(&found) {
             Ok(()) => Outlook::Good,
             Err(Misdirected::Elsewhere(_)) => Outlook::Doubtful,
@@ -122,19 +138,29 @@ impl Orders {
         share_account(acme).await;
         acme.attempt(&acme.record()).await;
     }
-}
 
-impl Method {
-    async fn choose(config: &Config, domain: &str) -> Self {
+    async fn choose_method(&self, config: &Config, domain: &str, previous: Option<Method>) -> Method {
         let provider = config.https.provider.clone();
+        let (mut retry, mut lifetime) = (None, ZONE_CHECK);
         let uses_dns = match &provider {
-            Some(provider) if provider.full_api().is_some() => ServerName::find(provider, domain).await.is_ok(),
+            Some(provider) if provider.full_api().is_some() => match ServerName::find(provider, domain).await {
+                Ok(_) => true,
+                Err(error) if error.is_other_zone() => false,
+                // An outage or a rate limit doesn't mean that the provider lacks the zone.
+                Err(error) => {
+                    let used_dns = previous.as_ref().is_some_and(|it| it.challenge == AcmeChallenge::Dns);
+                    let backoff =
+                        previous.and_then(|it| it.retry).unwrap_or(Backoff::new(FIRST_ZONE_RETRY, ZONE_CHECK));
+                    lifetime = retry.insert(backoff).next_delay(error.retry_after());
+                    used_dns || records::is_managed(&self.cluster.view(), domain)
+                }
+            },
             // These providers have no list of zones, so follow the choice that was made for the server's own name.
             Some(_) => matches!(&config.tls, Some(Tls::Acme(own)) if own.challenge == AcmeChallenge::Dns),
             None => false,
         };
         let challenge = if uses_dns { AcmeChallenge::Dns } else { AcmeChallenge::TlsAlpn };
-        Self { provider, challenge, chosen: Instant::now() }
+        Method { provider, challenge, retry, expires: Instant::now() + lifetime }
     }
 }
 

@@ -1,0 +1,189 @@
+//! Checks that a change which a provider has accepted reaches the zone's name servers.
+
+use crate::lookup;
+use crate::provider::DnsProvider;
+use crate::readers::{Content, Expected, Readers, Sighting};
+use quorumscale_util::backoff::Backoff;
+use quorumscale_util::boxed;
+use std::net::{IpAddr, SocketAddr};
+use std::time::Duration;
+use tokio::sync::watch;
+use tokio::time::{Instant, sleep};
+
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+const MAX_POLL_INTERVAL: Duration = Duration::from_secs(20);
+/// How often records that have arrived are checked again.
+const RECHECK: Duration = Duration::from_secs(5 * 60);
+/// The bounds of the delay before lagging secondaries are reminded.
+const FIRST_REMINDER: Duration = Duration::from_secs(10);
+const MAX_REMINDER: Duration = Duration::from_secs(60 * 60);
+
+/// `dns.challenge.propagation_timeout` and `dns.challenge.resolvers`.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Propagation {
+    /// Zero skips the checks.
+    pub timeout: Duration,
+    /// The servers to check instead of the zone's own.
+    pub resolvers: Vec<SocketAddr>,
+}
+
+/// A name server doesn't have a change that the provider has accepted.
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "check the zone's transfers, and that its NS records name this provider (the change to {name} was accepted, but the \
+     name server {server} {found}{})",
+    .reminder_failure.as_ref().map(|it| format!("; cannot notify the secondaries: {it}")).unwrap_or_default()
+)]
+pub struct NotVisible {
+    name: String,
+    server: IpAddr,
+    found: String,
+    reminder_failure: Option<String>,
+}
+
+impl Propagation {
+    /// Waits until a CA would find a TXT record. Returns false if no name server has responded within `blind_wait`.
+    pub(crate) async fn wait_for(
+        &self,
+        name: &str,
+        value: &str,
+        blind_wait: Duration,
+        provider: Option<&DnsProvider>,
+    ) -> Result<bool, NotVisible> {
+        if self.timeout.is_zero() {
+            return Ok(true);
+        }
+        let expected = Expected { name: name.into(), content: Content::Text(value.into()) };
+        let (started, mut reminders, mut stale) = (Instant::now(), Reminders::new(), None);
+        loop {
+            match look(&expected, &self.resolvers).await {
+                Sighting::Everywhere => return Ok(true),
+                Sighting::Stale { server, found } => stale = Some(reminders.send(provider, name, server, found).await),
+                Sighting::Unknown if stale.is_none() && started.elapsed() >= blind_wait.min(self.timeout) => {
+                    return Ok(false);
+                }
+                Sighting::Unknown => {}
+            }
+            if let Some(error) = stale.take_if(|_| started.elapsed() >= self.timeout) {
+                return Err(error);
+            }
+            sleep(POLL_INTERVAL).await;
+        }
+    }
+}
+
+async fn look(expected: &Expected, resolvers: &[SocketAddr]) -> Sighting {
+    match Readers::of(&expected.name, resolvers).await {
+        Some(readers) => readers.compare(&expected.content).await,
+        None => Sighting::Unknown,
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Progress {
+    Pending,
+    Confirmed,
+    /// The change should have arrived by now. Contains the problem and its remedy.
+    Overdue(String),
+}
+
+/// Follows managed records in the background until it is dropped, so that a slow name server delays no failover.
+pub struct Verification {
+    expected: Expected,
+    progress: watch::Receiver<Progress>,
+}
+
+impl Verification {
+    /// Continues the `current` verification if it is for the same records, and otherwise starts one. The records are
+    /// overdue after `patience`, or after the propagation timeout if that is shorter.
+    pub fn follow(current: Option<Self>, provider: &DnsProvider, expected: Expected, patience: Duration) -> Self {
+        current.filter(|it| it.expected == expected).unwrap_or_else(|| {
+            let (sender, progress) = watch::channel(Progress::Pending);
+            let (provider, own) = (provider.clone(), expected.clone());
+            boxed::spawn(async move {
+                tokio::select! {
+                    () = verify(&provider, &own, patience.min(provider.propagation.timeout), &sender) => {}
+                    () = sender.closed() => {}
+                }
+            });
+            Self { expected, progress }
+        })
+    }
+
+    pub fn progress(&self) -> Progress {
+        self.progress.borrow().clone()
+    }
+}
+
+async fn verify(provider: &DnsProvider, expected: &Expected, patience: Duration, progress: &watch::Sender<Progress>) {
+    if patience.is_zero() {
+        progress.send_replace(Progress::Confirmed);
+        return;
+    }
+    loop {
+        until_visible(provider, expected, patience, progress).await;
+        progress.send_replace(Progress::Confirmed);
+        sleep(RECHECK).await;
+    }
+}
+
+async fn until_visible(
+    provider: &DnsProvider,
+    expected: &Expected,
+    patience: Duration,
+    progress: &watch::Sender<Progress>,
+) {
+    let (name, started, mut reminders) = (&expected.name, Instant::now(), Reminders::new());
+    let mut polling = Backoff::new(POLL_INTERVAL, MAX_POLL_INTERVAL).with_factor(1.3);
+    loop {
+        let is_overdue = started.elapsed() >= patience;
+        let problem = match look(expected, &provider.propagation.resolvers).await {
+            Sighting::Everywhere => return,
+            Sighting::Stale { server, found } => reminders.send(Some(provider), name, server, found).await.to_string(),
+            // Silence doesn't undo what has been seen.
+            Sighting::Unknown if *progress.borrow() == Progress::Confirmed => return,
+            // Many networks block port 53. Their resolvers are asked late, because they cache the old records.
+            Sighting::Unknown if is_overdue && is_seen_locally(expected).await => return,
+            // There would be no end to the report, because the name is no longer managed.
+            Sighting::Unknown if is_overdue && matches!(expected.content, Content::NoText(_)) => return,
+            Sighting::Unknown => format!(
+                "let the replicas reach the zone's name servers on port 53, or set dns.challenge.resolvers (the change \
+                 to {name} was accepted, but no name server has confirmed it)"
+            ),
+        };
+        if is_overdue {
+            progress.send_replace(Progress::Overdue(problem));
+        }
+        polling.pause().await;
+    }
+}
+
+async fn is_seen_locally(expected: &Expected) -> bool {
+    let resolvers = lookup::system_resolvers();
+    !resolvers.is_empty() && look(expected, &resolvers).await == Sighting::Everywhere
+}
+
+/// Asks the provider to update its secondaries, with a backoff.
+struct Reminders {
+    next: Instant,
+    backoff: Backoff,
+    failure: Option<String>,
+}
+
+impl Reminders {
+    fn new() -> Self {
+        let mut backoff = Backoff::new(FIRST_REMINDER, MAX_REMINDER);
+        Self { next: Instant::now() + backoff.next_delay(Duration::ZERO), backoff, failure: None }
+    }
+
+    /// Sends a reminder if one is due, and describes the lag.
+    async fn send(&mut self, provider: Option<&DnsProvider>, name: &str, server: IpAddr, found: String) -> NotVisible {
+        if let Some(provider) = provider.filter(|_| self.next <= Instant::now()) {
+            let error = provider.remind_secondaries(name).await.err();
+            let requested = error.as_ref().map(|error| error.retry_after()).unwrap_or_default();
+            self.next = Instant::now() + self.backoff.next_delay(requested);
+            self.failure = error.map(|error| error.to_string());
+        }
+        NotVisible { name: name.into(), server, found, reminder_failure: self.failure.clone() }
+    }
+}

@@ -1,0 +1,174 @@
+//! Finds the name servers of the zone that contains a name.
+//!
+//! A local resolver may answer for the domain itself, have an internal copy of it, or not support NS queries for it. It
+//! therefore only supplies the servers of the highest domain that it knows, such as `com`, and the search follows their
+//! referrals. A recursive resolver library would need the root servers, and would hide which server has which records.
+
+use crate::lookup::{self, PORT, is_authoritative, name_servers_in};
+use futures::FutureExt;
+use futures::future::{BoxFuture, join_all};
+use hickory_proto::op::Message;
+use hickory_proto::rr::{Name, RData, RecordType};
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
+use tokio::time::Instant;
+
+const MAX_SERVERS: usize = 8;
+const MAX_ADDRESSES: usize = 4;
+/// How many servers of a parent zone are queried at once.
+const PARENT_SERVERS: usize = 3;
+/// How long a result is used, so that polling doesn't burden the servers of the top-level domain.
+const MEMORY: Duration = Duration::from_secs(10);
+
+/// The addresses of each name server.
+pub type Servers = BTreeMap<Name, Vec<SocketAddr>>;
+
+#[derive(Clone, Debug)]
+pub struct Zone {
+    name: Name,
+    /// The primary server in the SOA record, which tells two zones of the same name apart.
+    primary: Name,
+    pub servers: Servers,
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct Zones {
+    /// The zone that the rest of the internet uses, if its servers respond.
+    pub public: Option<Zone>,
+    /// Another zone that the local resolver uses for the name.
+    pub internal: Option<Zone>,
+}
+
+/// A zone, and a response with its NS records.
+type Cut = (Name, Message);
+
+pub async fn of(name: &Name) -> Zones {
+    static RECENT: Mutex<BTreeMap<Name, (Instant, Zones)>> = Mutex::new(BTreeMap::new());
+    let recent = || {
+        let mut recent = RECENT.lock().unwrap_or_else(PoisonError::into_inner);
+        recent.retain(|_, (time, _)| time.elapsed() < MEMORY);
+        recent
+    };
+    let known = recent().get(name).map(|(_, zones)| zones.clone());
+    if let Some(zones) = known {
+        return zones;
+    }
+    let zones = search(name).boxed().await;
+    recent().insert(name.clone(), (Instant::now(), zones.clone()));
+    zones
+}
+
+async fn search(name: &Name) -> Zones {
+    let mut cuts = known_cuts(name).await.into_iter();
+    let find = async |cut: Option<Cut>| describe(name, descend(name, cut?, Goal::Zone, true).await?).await;
+    let (public, local) = tokio::join!(find(cuts.next()), find(cuts.next_back()));
+    let is_other = |local: &Zone| public.as_ref().is_none_or(|it| it.name != local.name || it.primary != local.primary);
+    Zones { internal: local.filter(is_other), public }
+}
+
+/// Returns the hosts to which a domain's parent delegates it, or `None` if the parent's servers don't respond.
+pub async fn delegation(domain: &Name) -> Option<Vec<Name>> {
+    let cut = known_cuts(domain).await.into_iter().next().filter(|(zone, _)| zone != domain)?;
+    let found = descend(domain, cut, Goal::Referral, true).await?;
+    let hosts = name_servers_in(&found.response, domain);
+    // A resolver that intercepts the query has no SOA record for its local names.
+    let is_denied = found.response.all_sections().any(|it| it.record_type().is_soa() && it.name != *domain);
+    (!hosts.is_empty() || is_denied).then_some(hosts)
+}
+
+/// Returns the zones above a name that the local resolver knows, from the top down.
+async fn known_cuts(name: &Name) -> Vec<Cut> {
+    let resolvers = lookup::system_resolvers();
+    let cut = async |labels: usize| {
+        let zone = name.trim_to(labels);
+        let (_, response) = lookup::first(&resolvers, &zone, RecordType::NS, &|_| true).await?;
+        (!name_servers_in(&response, &zone).is_empty()).then_some((zone, response))
+    };
+    let labels = name.iter().count();
+    let cuts = Vec::from_iter(join_all(Vec::from_iter((1..labels).map(&cut))).await.into_iter().flatten());
+    // The name itself comes last, because the resolver would cache that it is missing.
+    if cuts.is_empty() { Vec::from_iter(cut(labels).await) } else { cuts }
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Goal {
+    /// An authoritative response.
+    Zone,
+    /// Also the referral for the name itself.
+    Referral,
+}
+
+/// The last response of a search, and the zone and servers that it is from.
+struct Found {
+    zone: Name,
+    servers: Servers,
+    response: Message,
+}
+
+/// Follows referrals. Each one must lead closer to the name, so the search is bounded.
+fn descend(name: &Name, cut: Cut, goal: Goal, may_search_hosts: bool) -> BoxFuture<'_, Option<Found>> {
+    Box::pin(async move {
+        let (mut zone, mut referral) = cut;
+        loop {
+            let servers = servers_in(&referral, &zone, may_search_hosts).await;
+            let child_in = |response: &Message| {
+                let cuts = response.authorities.iter().filter(|it| it.record_type() == RecordType::NS);
+                let child = cuts.map(|it| &it.name).find(|it| **it != zone && zone.zone_of(it) && it.zone_of(name));
+                child.filter(|_| !is_authoritative(response) && response.answers.is_empty()).cloned()
+            };
+            let is_usable = |response: &Message| is_authoritative(response) || child_in(response).is_some();
+            let (all, mut response) = (Vec::from_iter(servers.values().cloned()), None);
+            for batch in all.chunks(PARENT_SERVERS).take(2) {
+                if response.is_none() {
+                    response = lookup::first(&batch.concat(), name, RecordType::SOA, &is_usable).await;
+                }
+            }
+            let (_, response) = response?;
+            match child_in(&response).filter(|child| goal == Goal::Zone || child != name) {
+                Some(child) => (zone, referral) = (child, response),
+                None => return Some(Found { zone, servers, response }),
+            }
+        }
+    })
+}
+
+/// Adds the servers that only the zone itself lists, because resolvers use those too.
+async fn describe(name: &Name, Found { zone, mut servers, response }: Found) -> Option<Zone> {
+    // A server that also has a child zone responds from that zone, without a referral.
+    let apex = response.all_sections().find(|it| it.record_type().is_soa() && it.name.zone_of(name));
+    let zone = apex.map(|it| it.name.clone()).filter(|apex| zone.zone_of(apex)).unwrap_or(zone);
+    let addresses = Vec::from_iter(servers.values().flatten().copied());
+    let read = |kind| lookup::first(&addresses, &zone, kind, &is_authoritative);
+    let (soa, listed) = tokio::join!(read(RecordType::SOA), read(RecordType::NS));
+    let RData::SOA(soa) = soa?.1.answers.into_iter().next()?.data else { return None };
+    servers.extend(servers_in(&listed?.1, &zone, true).await);
+    Some(Zone { name: zone, primary: soa.mname, servers })
+}
+
+async fn servers_in(response: &Message, zone: &Name, may_search_hosts: bool) -> Servers {
+    let locate = async |host: Name| {
+        let glue = response.additionals.iter().filter(|it| it.name == host).filter_map(|it| it.data.ip_addr());
+        let mut addresses = Vec::from_iter(glue);
+        if addresses.is_empty() {
+            addresses = lookup::host_addresses(&host.to_ascii()).await;
+        }
+        // The host can be in another domain that the local resolver answers for.
+        if addresses.is_empty() && may_search_hosts {
+            addresses = search_host(&host).await.unwrap_or_default();
+        }
+        addresses.sort();
+        (host, Vec::from_iter(addresses.into_iter().take(MAX_ADDRESSES).map(|ip| SocketAddr::new(ip, PORT))))
+    };
+    let hosts = Vec::from_iter(name_servers_in(response, zone).into_iter().take(MAX_SERVERS).map(&locate));
+    join_all(hosts).await.into_iter().filter(|(_, addresses)| !addresses.is_empty()).collect()
+}
+
+async fn search_host(host: &Name) -> Option<Vec<std::net::IpAddr>> {
+    let found = descend(host, known_cuts(host).await.into_iter().next()?, Goal::Zone, false).await?;
+    let servers = Vec::from_iter(found.servers.into_values().flatten());
+    let read = |kind| lookup::first(&servers, host, kind, &is_authoritative);
+    let (v4, v6) = tokio::join!(read(RecordType::A), read(RecordType::AAAA));
+    Some(v4.iter().chain(&v6).flat_map(|(_, response)| lookup::addresses_in(response)).collect())
+}
