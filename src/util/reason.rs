@@ -27,7 +27,10 @@ const FIELDS: [&str; 11] = [
 /// Returns `text` as one line of bounded length, without `secrets`, JWTs, credentials in URLs or our own keys.
 pub fn quote(text: impl Display, secrets: &[&str]) -> String {
     let mut text = text.to_string();
-    for secret in secrets.iter().filter(|secret| secret.len() >= MIN_SECRET) {
+    let mut long: Vec<_> = secrets.iter().filter(|secret| secret.len() >= MIN_SECRET).collect();
+    // One secret can contain another.
+    long.sort_by_key(|secret| std::cmp::Reverse(secret.len()));
+    for secret in long {
         text = text.replace(secret, REDACTED);
     }
     let is_secret = |word: &str| {

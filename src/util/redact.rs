@@ -68,7 +68,6 @@ pub fn endpoint(url: &str) -> String {
     let url = text(url);
     let (origin, rest) = split_origin(&url);
     let (path, query) = rest.split_once('?').map_or((rest, None), |(path, query)| (path, Some(query)));
-    let is_key = |part: &str| part.len() >= 20 || part.len() >= 6 && part.contains(|c: char| c.is_ascii_digit());
     let path: Vec<_> = path.split('/').map(|part| if is_key(part) { REDACTED } else { part }).collect();
     let parameter = |text: &str| match text.split_once('=') {
         Some((name, _)) if !is_key(name) => format!("{name}={REDACTED}"),
@@ -102,6 +101,15 @@ pub fn split_origin(url: &str) -> (&str, &str) {
     url.split_at(url.match_indices(['/', '?']).nth(in_origin).map_or(url.len(), |(at, _)| at))
 }
 
+/// Returns true if a part of a URL looks like a key.
+pub(crate) fn is_key(part: &str) -> bool {
+    part.len() >= 20 || part.len() >= 6 && part.contains(|c: char| c.is_ascii_digit())
+}
+
+pub(crate) fn is_secret_parameter(name: &str) -> bool {
+    SECRET_PARAMETERS.iter().any(|part| name.to_ascii_lowercase().contains(part))
+}
+
 fn is_url_safe(c: char) -> bool {
     c.is_ascii_alphanumeric() || c == '-' || c == '_'
 }
@@ -124,9 +132,8 @@ fn url(text: &str) -> String {
         }
         None => location.into(),
     };
-    let is_secret = |name: &str| SECRET_PARAMETERS.iter().any(|part| name.to_ascii_lowercase().contains(part));
     let parameters = query.split('&').map(|parameter| match parameter.split_once('=') {
-        Some((name, _)) if is_secret(name) => format!("{name}={REDACTED}"),
+        Some((name, _)) if is_secret_parameter(name) => format!("{name}={REDACTED}"),
         _ => parameter.into(),
     });
     result += &parameters.collect::<Vec<_>>().join("&");

@@ -27,6 +27,7 @@ use tokio::time::{Instant, sleep, timeout};
 const STEP_INTERVAL: Duration = Duration::from_millis(200);
 const SEGMENT_INTERVAL: Duration = Duration::from_secs(10);
 const RETRY_DELAY: Duration = Duration::from_secs(2);
+const MAX_RETRY_DELAY: Duration = SEGMENT_INTERVAL.saturating_mul(2);
 /// While this many bytes wait for the storage, no steps are added. The next one then covers the whole pause.
 const MAX_PENDING: usize = 16 << 20;
 /// These limits bound the time of a restore, and the size of a chain.
@@ -123,7 +124,7 @@ impl Archiver {
 
 impl Writer<'_> {
     async fn run(self) {
-        let mut backoff = Backoff::new(RETRY_DELAY, 2 * SEGMENT_INTERVAL);
+        let mut backoff = Backoff::new(RETRY_DELAY, MAX_RETRY_DELAY);
         while !*self.archiver.backups.archive.is_stopping.borrow() {
             if !self.is_responsible() {
                 self.update(|it| *it = Destination { report: std::mem::take(&mut it.report), ..Default::default() });
@@ -275,13 +276,14 @@ impl Writer<'_> {
             let (name, hash) = (chain.segment_name(number, Position { index: *index, time: *time }), hash.clone());
             let key = key.clone();
             let content = Bytes::from(access(&self.storage.location(), move |_| segment::seal(&steps, &key)).await?);
+            let mut backoff = Backoff::new(RETRY_DELAY, MAX_RETRY_DELAY);
             while let Err(error) = self.store(&name, content.clone()).await {
                 if !self.is_responsible() {
                     return Ok(());
                 }
                 self.update(|it| it.write_failure = Some(explain(&error)));
                 self.make_room(chain).await;
-                sleep(RETRY_DELAY).await;
+                backoff.pause().await;
             }
             tip.send_replace((number, hash));
             self.reached(if is_current { now } else { latest });
@@ -297,11 +299,13 @@ impl Writer<'_> {
     async fn verify(&self, chain: &Chain, key: &EncryptionKey, tip: &watch::Sender<Tip>) {
         let (storage, started) = (self.storage.changes(), Instant::now());
         let interval = (self.schedule.interval / 24).clamp(VERIFY_INTERVAL.0, VERIFY_INTERVAL.1);
+        let mut backoff = Backoff::new(VERIFY_INTERVAL.0, interval);
         let damage = loop {
             let (count, expected) = tip.borrow().clone();
             let replayed = chain.replay::<Hashes>(&storage, key, count, Limit::default(), |_| {}).await;
             let (failure, pause) = match replayed.map(|replay| segment::digest(&replay.hash)) {
                 Ok(hash) if hash == expected => {
+                    backoff.reset();
                     self.update(|it| {
                         it.report.verified_ms = self.archiver.source.now().0;
                         it.damage.take_if(|_| started.elapsed() >= interval);
@@ -309,7 +313,9 @@ impl Writer<'_> {
                     (chain.rotate(&storage, self.schedule, self.allowance().await).await.err(), interval)
                 }
                 Ok(_) => break format!("{} restores to the wrong state hash", chain.base_name()),
-                Err(ReplayError::Backup(error)) if is_outage(&error) => (Some(error), VERIFY_INTERVAL.0),
+                Err(ReplayError::Backup(error)) if is_outage(&error) => {
+                    (Some(error), backoff.next_delay(Duration::ZERO))
+                }
                 Err(error) => break error.to_string(),
             };
             self.update(|it| it.check_failure = failure.as_ref().map(explain));

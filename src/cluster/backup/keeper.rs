@@ -9,6 +9,7 @@ use crate::archive::Storage;
 use crate::blocking::blocking;
 use crate::health::disk_space::{free, size};
 use quorumscale_state::Time;
+use quorumscale_util::backoff::Backoff;
 use std::fs::{self, DirBuilder};
 use std::io;
 use std::os::unix::fs::DirBuilderExt;
@@ -20,7 +21,7 @@ use std::time::{Duration, Instant};
 const OUTGOING: &str = "outgoing-backup";
 /// The maximum interval between bucket listings. Storage providers charge per request.
 const MAX_LIST_INTERVAL: Duration = Duration::from_secs(300);
-/// The maximum interval between listings while the bucket is unavailable.
+/// The interval after a failed listing. It doubles with each further failure.
 const RETRY_INTERVAL: Duration = Duration::from_secs(15);
 /// How often the default directory is checked once it is no longer a destination.
 const CLEANUP_INTERVAL: Duration = Duration::from_secs(3600);
@@ -34,6 +35,7 @@ pub struct Keeper {
     directory: Option<BackupDirectory>,
     bucket: Option<BackupBucket>,
     next_listing: Instant,
+    listing_backoff: Backoff,
     cluster: String,
     next_cleanup: Instant,
     /// Whether the directory is on the disk of `data_dir`.
@@ -62,6 +64,7 @@ impl Keeper {
             directory: None,
             bucket: None,
             next_listing: Instant::now(),
+            listing_backoff: Backoff::new(RETRY_INTERVAL, MAX_LIST_INTERVAL),
             cluster: cluster_id.chars().take(CLUSTER_DIGITS).collect(),
             next_cleanup: Instant::now(),
             shares_disk: false,
@@ -116,7 +119,12 @@ impl Keeper {
             let newest = self.scan_bucket().await;
             // The leader counts an unresponsive replica's backups for a tenth of the interval. The other replicas must
             // find them in the bucket before then.
-            let longest = if newest.is_ok() { MAX_LIST_INTERVAL } else { RETRY_INTERVAL };
+            let longest = if newest.is_ok() {
+                self.listing_backoff.reset();
+                MAX_LIST_INTERVAL
+            } else {
+                self.listing_backoff.next_delay(Duration::ZERO)
+            };
             self.next_listing = Instant::now() + (self.schedule.interval / 20).min(longest);
             self.remote.scanned(newest);
         }

@@ -25,6 +25,8 @@ enum Fault {
     FailsDownloads,
     Redirects,
     ServesHtml,
+    /// With this `Retry-After`.
+    Throttles(&'static str),
 }
 
 #[derive(Default)]
@@ -58,6 +60,10 @@ fn serve(storage: &mut Storage, method: Method, uri: Uri, body: Bytes) -> Respon
     match (storage.fault, method) {
         (Fault::Redirects, _) => {
             return (StatusCode::TEMPORARY_REDIRECT, [("location", uri.to_string())]).into_response();
+        }
+        (Fault::Throttles(seconds), _) => {
+            let body = format!("<Error><Code>SlowDown</Code><Message>Daily cap reached for {uri}</Message></Error>");
+            return (StatusCode::SERVICE_UNAVAILABLE, [("retry-after", seconds)], body).into_response();
         }
         (Fault::ServesHtml, _) => return "<html></html>".into_response(),
         (_, Method::GET) if name.is_empty() => return list(storage, &uri).into_response(),
@@ -208,6 +214,23 @@ async fn storage_failure_is_not_corruption() {
     s3.set_fault(Fault::None);
     assert!(bucket.newest(&key(1)).await.unwrap().is_some());
     assert_eq!(bucket.newest(&key(2)).await.unwrap(), None, "a backup under another key does not count");
+}
+
+#[tokio::test]
+async fn retry_after_holds_back_every_client_of_the_bucket() {
+    let s3 = Fixture::start().await;
+    s3.set_fault(Fault::Throttles("1"));
+    assert!(s3.store("aaaa", 1).await.is_err());
+    s3.set_fault(Fault::None);
+    assert_eq!(s3.bucket("aaaa").newest(&key(1)).await.unwrap(), None, "a listing should wait for a short delay");
+
+    s3.set_fault(Fault::Throttles("1800"));
+    let requests = s3.storage.lock().unwrap().requests;
+    for error in [s3.store("aaaa", 1).await.unwrap_err(), s3.bucket("aaaa").newest(&key(1)).await.unwrap_err()] {
+        let error = error.to_string();
+        assert!(error.contains("Retry-After") && error.contains("Daily cap") && !error.contains("X-Amz"), "{error}");
+    }
+    assert_eq!(s3.storage.lock().unwrap().requests, requests + 1);
 }
 
 #[tokio::test]

@@ -74,16 +74,19 @@ pub async fn test_login(Extension(options): Extension<Arc<Options>>, headers: He
 
 const ASK_AS_ADMIN: &str = "To see the reason, sign in to the console at this address as an admin, and test again.";
 
-/// Returns the page for a failed test login. `description` is the provider's, which the browser already has in its URL.
-fn test_refusal(failure: &LoginFailure, description: Option<&str>) -> Response {
+/// Returns the page for a failed test login.
+fn test_refusal(failure: &LoginFailure) -> Response {
     let status = console_refusal(&failure.error).status();
     let reason = failure.error.to_string();
     let text = match (&failure.error, failure.cause.as_deref()) {
         (_, Some(cause)) => with_remedy(&format!("the test login failed: {cause}"), ""),
-        (LoginError::Denied(_), None) => with_remedy(&reason, description.unwrap_or_default()),
-        (LoginError::NotVerified | LoginError::ProviderUnavailable | LoginError::ScopeRefused, None) => {
-            with_remedy(&reason, ASK_AS_ADMIN)
-        }
+        (
+            LoginError::NotVerified
+            | LoginError::ProviderUnavailable
+            | LoginError::ProviderRefused(_)
+            | LoginError::ScopeRefused,
+            None,
+        ) => with_remedy(&reason, ASK_AS_ADMIN),
         (_, None) => with_remedy(&reason, ""),
     };
     error::page(status, &text).link("/console/", TO_CONSOLE).into_response()
@@ -166,6 +169,7 @@ pub async fn callback(
         state: parameter("state"),
         issuer: parameter("iss"),
         error: parameter("error"),
+        error_description: parameter("error_description"),
         cookies: &cookies(&headers),
         ip,
     };
@@ -175,13 +179,11 @@ pub async fn callback(
     if let Some(response) = https.filter(|_| is_sign_in).and_then(|it| redirect_to(&it.0.0)) {
         return response;
     }
-    let retry = |error: &LoginError| offer_retry(oidc.retry(&params, error)?, params.error);
+    let retry = |error: &LoginError| offer_retry(oidc.retry(&params, error)?, error, params.error);
     if let Some(test) = oidc.finish_test(&params).await.transpose() {
         return match test {
             Ok(rows) => test_report(&rows),
-            Err(failure) => {
-                retry(&failure.error).unwrap_or_else(|| test_refusal(&failure, parameter("error_description")))
-            }
+            Err(failure) => retry(&failure.error).unwrap_or_else(|| test_refusal(&failure)),
         };
     }
     match oidc.finish(&params).await {
@@ -197,13 +199,13 @@ pub async fn callback(
 }
 
 /// Continues a login without offline access. `access_denied` can also mean that the user canceled, so they decide.
-fn offer_retry(retry: LoginRedirect, error: Option<&str>) -> Option<Response> {
-    const TEXT: &str = "The login was canceled, or the identity provider did not allow it. Some providers allow a login \
-        only without offline access.";
-    if error != Some("access_denied") {
+fn offer_retry(retry: LoginRedirect, error: &LoginError, code: Option<&str>) -> Option<Response> {
+    const REMEDY: &str = "If you didn't cancel it, the provider may allow a login only without offline access.";
+    if code != Some("access_denied") {
         return choose(&[retry], false, None);
     }
-    let page = error::page(StatusCode::FORBIDDEN, TEXT).link(&retry.location, "Log in without offline access");
+    let page = error::page(StatusCode::FORBIDDEN, &with_remedy(&error.to_string(), REMEDY))
+        .link(&retry.location, "Log in without offline access");
     let mut response = page.into_response();
     set_cookie(&mut response, &retry.cookie);
     Some(response)
@@ -320,7 +322,8 @@ fn refusal(error: &LoginError) -> Response {
             (StatusCode::BAD_REQUEST, RETRY.to_owned())
         }
         LoginError::OtherBrowser => (StatusCode::FORBIDDEN, RETRY.to_owned()),
-        LoginError::Denied(_) | LoginError::ScopeRefused => (StatusCode::FORBIDDEN, RETRY.to_owned()),
+        LoginError::Denied(_) | LoginError::ScopeRefused => (StatusCode::FORBIDDEN, format!("{RETRY} {SHOW_TO_ADMIN}")),
+        LoginError::ProviderRefused(_) => (StatusCode::FORBIDDEN, ASK_FOR_REASON.to_owned()),
         LoginError::NotVerified => (
             StatusCode::FORBIDDEN,
             format!("{RETRY} If the problem persists, ask an administrator to check the server log."),
@@ -354,6 +357,9 @@ fn refusal(error: &LoginError) -> Response {
 }
 
 const ASK_TO_ENABLE: &str = "To regain access, ask an administrator to enable it.";
+const SHOW_TO_ADMIN: &str = "If the problem persists, show this message to an administrator.";
+const ASK_FOR_REASON: &str = "Ask an administrator to check the provider's settings. The server log and \"Test login\" in \
+    the console show the provider's reason.";
 const TO_CONSOLE: &str = "Go to the console";
 
 fn console_refusal(error: &LoginError) -> Response {
@@ -375,6 +381,7 @@ fn sign_in_refusal(error: &LoginError) -> Page {
             "Sign in again. If the problem persists, ask an administrator to check the server log.",
         ),
         LoginError::Denied(_) | LoginError::ScopeRefused | LoginError::OtherBrowser => (StatusCode::FORBIDDEN, RETRY),
+        LoginError::ProviderRefused(_) => (StatusCode::FORBIDDEN, ASK_FOR_REASON),
         LoginError::TooMany(_) => (StatusCode::TOO_MANY_REQUESTS, ""),
         LoginError::ProviderUnavailable => (StatusCode::SERVICE_UNAVAILABLE, ""),
         LoginError::Unavailable(_) => (StatusCode::SERVICE_UNAVAILABLE, "Sign in again in a moment."),

@@ -5,7 +5,7 @@ use crate::batch::{MAX_ENTRIES, append, compress};
 use crate::bucket;
 use crate::sender::{MAX_RETRY_DELAY, MIN_PERIOD, SendError, Sender, active_stream, upload_period};
 use quorumscale_cluster::{Cluster, WriteError};
-use quorumscale_state::{Time, apps};
+use quorumscale_state::{State, Time, apps};
 use quorumscale_util::backoff::Backoff;
 use quorumscale_util::outbound::Outbound;
 use serde_json::{Value, json};
@@ -42,7 +42,13 @@ impl AccessSender {
                 }
                 Err(error) => {
                     tracing::warn!(%error, "cannot stream the applications' access log, will retry");
-                    backoff.pause().await;
+                    let version = |state: &State| state.log_stream().map(|stream| stream.version);
+                    let failed = version(&self.cluster.view());
+                    let is_replaced = |_: &u64| version(&self.cluster.view()) != failed;
+                    tokio::select! {
+                        () = tokio::time::sleep(backoff.next_delay(error.retry_after())) => {}
+                        true = async { applied.wait_for(is_replaced).await.is_ok() } => backoff.reset(),
+                    }
                 }
             }
         }

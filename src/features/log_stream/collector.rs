@@ -12,7 +12,7 @@ use bytes::Bytes;
 use http::{HeaderValue, Request, StatusCode, header};
 use http_body_util::Full;
 use quorumscale_state::{LogCompression, LogStreamConfig};
-use quorumscale_util::http_client::{HttpClient, RequestError};
+use quorumscale_util::http_client::{HttpClient, Refusal, RequestError};
 use quorumscale_util::sensitive::Sensitive;
 use std::time::Duration;
 
@@ -22,14 +22,13 @@ pub const TIMEOUT: Duration = Duration::from_secs(20);
 /// Splunk ignores the user name. This is the one that Tailscale's Terraform provider defaults to.
 const DEFAULT_USER: &str = "user";
 
-/// A failed request. The message never includes the response's body, which may repeat the request.
+/// A failed request.
 #[derive(Debug, thiserror::Error)]
 pub enum CollectorError {
     #[error("cannot reach the collector: {0}")]
     Request(#[from] RequestError),
-    /// Includes the delay from `Retry-After`.
-    #[error("the collector returned {0}: {remedy}", remedy = remedy(*.0))]
-    Status(StatusCode, Duration),
+    #[error("the collector returned {0}: {remedy}", remedy = remedy(.0.status))]
+    Status(Refusal),
 }
 
 /// The state that requests to a collector share.
@@ -87,7 +86,7 @@ impl Collector {
             }
         }
         if !response.status().is_success() {
-            return Err(CollectorError::Status(response.status(), response.retry_after()));
+            return Err(CollectorError::Status(response.refusal().await));
         }
         self.scheme = scheme;
         Ok(())

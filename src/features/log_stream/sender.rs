@@ -22,8 +22,7 @@ pub const MIN_PERIOD: Duration = Duration::from_secs(1);
 /// The delay before a retry starts at one second, and doubles up to this limit.
 pub const MAX_RETRY_DELAY: Duration = Duration::from_secs(60);
 /// The maximum length of a stored error, in characters.
-const MAX_ERROR: usize = 500;
-/// The body of a response is only read for its S3 error code.
+const MAX_ERROR: usize = 800;
 const LIMITS: RequestLimits = RequestLimits { time: collector::TIMEOUT, body: 64 << 10 };
 
 /// Why a batch was not delivered.
@@ -40,6 +39,13 @@ pub enum SendError {
     /// The destination was not contacted.
     #[error(transparent)]
     Cluster(#[from] WriteError),
+}
+
+impl SendError {
+    /// Returns the delay that a collector has asked for, or zero. The S3 client holds back its own requests.
+    pub fn retry_after(&self) -> Duration {
+        if let Self::Collector(CollectorError::Status(refusal)) = self { refusal.retry_after } else { Duration::ZERO }
+    }
 }
 
 /// Sends the stream's batches while this replica is the leader.
@@ -137,11 +143,7 @@ impl Sender {
     /// Delays the next attempt, and returns the edit that records the failure.
     fn schedule_retry(&mut self, stream: &LogStream, error: &SendError) -> LogStreamEdit {
         let earlier_attempts = stream.progress.failure.as_ref().map_or(0, |failure| failure.attempts);
-        let delay = Backoff::new(Duration::from_secs(1), MAX_RETRY_DELAY).after(earlier_attempts).delay();
-        let delay = match error {
-            SendError::Collector(CollectorError::Status(_, requested)) => delay.max(*requested),
-            _ => delay,
-        };
+        let delay = Backoff::new(MIN_PERIOD, MAX_RETRY_DELAY).after(earlier_attempts).next_delay(error.retry_after());
         self.retry = Some((stream.version, Instant::now() + delay));
         let error: String = error.to_string().chars().filter(|c| !c.is_control()).take(MAX_ERROR).collect();
         tracing::warn!(destination = %stream.config.destination, error, retry_in = ?delay, "log streaming failed");

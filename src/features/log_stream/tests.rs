@@ -6,6 +6,7 @@ use crate::batch::MAX_ENTRIES;
 use crate::sender::Sender;
 use crate::{AccessLog, SEALED_FOR};
 use axum::extract::{Request, State};
+use axum::response::IntoResponse;
 use bytes::Bytes;
 use http::StatusCode;
 use http::request::Parts;
@@ -24,6 +25,7 @@ use std::time::Duration;
 struct Received {
     status: StatusCode,
     required_authorization: Option<&'static str>,
+    retry_after: u64,
     requests: Vec<(Parts, Bytes)>,
 }
 
@@ -88,13 +90,14 @@ impl Fixture {
     }
 }
 
-async fn receive(State(received): State<Arc<Mutex<Received>>>, request: Request) -> StatusCode {
+async fn receive(State(received): State<Arc<Mutex<Received>>>, request: Request) -> impl IntoResponse {
     let (parts, body) = request.into_parts();
     let body = axum::body::to_bytes(body, 1_000_000).await.unwrap();
     let mut received = received.lock().unwrap();
     let is_authorized = received.required_authorization.is_none_or(|value| parts.headers["authorization"] == value);
     received.requests.push((parts, body));
-    if is_authorized { received.status } else { StatusCode::UNAUTHORIZED }
+    let status = if is_authorized { received.status } else { StatusCode::UNAUTHORIZED };
+    (status, [("retry-after", received.retry_after.to_string())], r#"{"text": "hunter2 has no index", "code": 7}"#)
 }
 
 fn lines(body: &[u8]) -> Vec<Value> {
@@ -195,6 +198,21 @@ async fn failures_keep_the_position() {
         tokio::time::sleep(Duration::from_millis(100)).await;
     }
     assert_eq!(fixture.progress().entries_sent, 4);
+}
+
+#[tokio::test]
+async fn collector_is_quoted_and_gets_the_time_that_it_asks_for() {
+    let (mut fixture, log) = (Fixture::new().await, AccessLog::default());
+    *fixture.received.lock().unwrap() =
+        Received { status: StatusCode::TOO_MANY_REQUESTS, retry_after: 1800, ..Received::default() };
+    fixture.configure(fixture.collector()).await;
+    log.record(visit(1, "192.0.2.1", fixture.cluster.now() - Duration::from_secs(120)));
+    let visits = AccessSender::new(fixture.cluster.clone(), Outbound::allowing_loopback(), log).run();
+    assert!(fixture.sender.step().await.unwrap());
+    let error = fixture.progress().failure.unwrap().error;
+    assert!(error.contains("((redacted) has no index)"), "{error}");
+    _ = tokio::time::timeout(Duration::from_secs(2), visits).await;
+    assert_eq!(fixture.send().await.len(), 2, "each log should get one attempt");
 }
 
 #[tokio::test]

@@ -25,6 +25,8 @@ pub enum LoginError {
     TooMany(u64),
     #[error("the identity provider is unavailable: try again shortly")]
     ProviderUnavailable,
+    #[error("the identity provider refused this server's {0} request")]
+    ProviderRefused(&'static str),
     #[error("the response from the identity provider could not be verified")]
     NotVerified,
     #[error("the identity provider refused the requested scopes")]

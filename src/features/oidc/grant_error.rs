@@ -1,6 +1,6 @@
 //! Errors of the provider's token endpoint.
 
-use serde::Deserialize;
+use quorumscale_util::http_client::Refusal;
 use std::fmt;
 
 /// The provider did not exchange a code or a refresh token for usable tokens.
@@ -17,28 +17,27 @@ pub enum GrantError {
     MissingClaims,
 }
 
-/// The body of an error response (RFC 6749, section 5.2).
-#[derive(Debug, Default, Deserialize)]
-#[serde(default)]
+/// An error response (RFC 6749, section 5.2).
 pub struct ErrorResponse {
+    /// The code, which is empty if the body is malformed. It may repeat a secret, so only `refusal` is shown.
     pub(super) error: String,
-    pub(super) error_description: String,
+    is_invalid_grant: bool,
+    refusal: Refusal,
 }
 
 impl ErrorResponse {
-    /// Parses a body. Both fields are empty if it is malformed.
-    pub(super) fn parse(body: &[u8]) -> Self {
+    pub(super) fn new(body: &[u8], refusal: Refusal) -> Self {
         let body: serde_json::Value = serde_json::from_slice(body).unwrap_or_default();
-        let [error, error_description] =
-            ["error", "error_description"].map(|key| body[key].as_str().unwrap_or_default().into());
-        Self { error, error_description }
+        let [error, description] =
+            ["error", "error_description"].map(|key| body[key].as_str().unwrap_or_default().trim());
+        let code = if error.is_empty() { description } else { error };
+        Self { error: error.into(), is_invalid_grant: code.starts_with("invalid_grant"), refusal }
     }
 
     /// Returns true if the error code is `invalid_grant`. The code may be followed by more text, and is read from the
     /// description if the `error` field is empty.
     pub(super) fn is_invalid_grant(&self) -> bool {
-        let code = if self.error.trim().is_empty() { &self.error_description } else { &self.error };
-        code.trim_start().starts_with("invalid_grant")
+        self.is_invalid_grant
     }
 
     /// Returns true if the provider doesn't accept this server's client ID or secret.
@@ -46,19 +45,25 @@ impl ErrorResponse {
         matches!(self.error.as_str(), "invalid_client" | "unauthorized_client")
     }
 
-    /// Returns true unless the error is about this server's credentials or the provider's health. Providers have many
-    /// ways to refuse a user, and some put a sentence in place of the code.
+    /// Returns true unless the error has a standard code for this server's credentials or the provider's health.
+    /// Providers have many ways to refuse a user, and some put a sentence in place of the code.
     pub(super) fn may_be_about_user(&self) -> bool {
-        const OTHER_CAUSES: [&str; 5] =
-            ["client", "server_error", "slow_down", "unavailable", "unsupported_grant_type"];
-        let error = self.error.trim().to_ascii_lowercase();
-        !error.is_empty() && !OTHER_CAUSES.iter().any(|cause| error.contains(cause))
+        const OTHER_CAUSES: [&str; 4] =
+            ["server_error", "slow_down", "temporarily_unavailable", "unsupported_grant_type"];
+        !self.error.is_empty() && !self.rejects_client() && !OTHER_CAUSES.contains(&self.error.as_str())
     }
 }
 
 impl fmt::Display for ErrorResponse {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(format!("{} {}", self.error, self.error_description).trim())
+        // Without a code, the response probably comes from a proxy, and its status matters.
+        if self.error.is_empty() { write!(f, "{}", self.refusal) } else { f.write_str(&self.refusal.reason) }
+    }
+}
+
+impl fmt::Debug for ErrorResponse {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(self, f)
     }
 }
 
@@ -72,11 +77,12 @@ mod tests {
             (r#"{"error":"Refresh token is invalid or expired"}"#, true),
             (r#"{"error":"You're not allowed to access this service"}"#, true),
             (r#"{"error":"access_denied"}"#, true),
-            (r#"{"error":"Invalid client secret"}"#, false),
+            (r#"{"error":"The user is not assigned to the client"}"#, true),
+            (r#"{"error":"invalid_client"}"#, false),
             (r#"{"error":"temporarily_unavailable"}"#, false),
             ("<h1>Forbidden</h1>", false),
         ] {
-            assert_eq!(ErrorResponse::parse(body.as_bytes()).may_be_about_user(), expected, "{body}");
+            assert_eq!(ErrorResponse::new(body.as_bytes(), Refusal::default()).may_be_about_user(), expected, "{body}");
         }
     }
 
@@ -89,7 +95,7 @@ mod tests {
             (r#"{"error": "invalid_grant", "error_description": null}"#, true),
             ("invalid_grant", false),
         ] {
-            assert_eq!(ErrorResponse::parse(body.as_bytes()).is_invalid_grant(), expected, "{body}");
+            assert_eq!(ErrorResponse::new(body.as_bytes(), Refusal::default()).is_invalid_grant(), expected, "{body}");
         }
     }
 }

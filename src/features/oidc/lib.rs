@@ -13,7 +13,7 @@
 //! | `claims` | the user's profile and groups in a token that `quorumscale-jwt` has verified |
 //! | `access_rules` | the `allowed_*` lists |
 //! | `user_access` | a user's groups and role |
-//! | `refresh`, `refusals`, `refresh_health` | periodic checks with refresh tokens, their failures, and their metrics |
+//! | `refresh`, `refresh_retries`, `refusals`, `refresh_health` | periodic checks with refresh tokens, their failures, and their metrics |
 //! | `role_review` | revokes roles that the settings no longer grant |
 //! | `stored_names` | applies `trust_usernames` to names from earlier releases |
 //!
@@ -46,6 +46,7 @@ mod provider;
 mod provider_report;
 mod refresh;
 mod refresh_health;
+mod refresh_retries;
 mod refusals;
 mod role_review;
 mod stored_names;
@@ -112,6 +113,8 @@ pub struct DiscoveredProvider {
     rules: quorumscale_config::Oidc,
     secret: Sensitive<String>,
     provider: Arc<Provider>,
+    /// The reason for the most recent failed or refused refresh on this replica.
+    last_refresh_failure: arc_swap::ArcSwapOption<String>,
 }
 
 /// Handles logins through the configured identity providers.
@@ -200,7 +203,12 @@ impl DiscoveredProvider {
                 return Err(StartError::Secret { path: path.clone(), reason: "store the secret itself".into() });
             }
         };
-        Ok(Self { rules: rules.clone(), secret: read_secret(&rules.client_secret)?, provider: Arc::new(provider) })
+        Ok(Self {
+            rules: rules.clone(),
+            secret: read_secret(&rules.client_secret)?,
+            provider: Arc::new(provider),
+            last_refresh_failure: None.into(),
+        })
     }
 
     /// Attempts discovery, and returns the message for an admin if it fails.

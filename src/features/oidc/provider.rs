@@ -12,18 +12,21 @@ use quorumscale_jwt::discovery::{Discovery, FetchError, discover, fetch_keys, ur
 use quorumscale_jwt::{KeyCache, OutagePolicy, TokenError, VerifyError};
 use quorumscale_state::Time;
 use quorumscale_util::backoff::Backoff;
-use quorumscale_util::http_client::{HttpClient, HttpError, HttpRequest, RequestLimits};
+use quorumscale_util::http_client::{HttpClient, HttpError, HttpRequest, HttpResponse, Refusal, RequestLimits};
 use quorumscale_util::sensitive::Sensitive;
 use serde::{Deserialize, Deserializer};
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::sync::Notify;
 use tokio::time::Instant;
 
 /// Tokens come directly from the provider's token endpoint, so old keys are safe to use. Callbacks are rate-limited, so
 /// each one may retry a failed fetch.
 const KEY_OUTAGE: OutagePolicy = OutagePolicy { retry_delay: Duration::ZERO, max_age: Duration::MAX };
 /// The initial and maximum backoff between discovery attempts.
-const RETRY: (Duration, Duration) = (Duration::from_millis(500), Duration::from_secs(10));
+const RETRY: (Duration, Duration) = (Duration::from_millis(500), Duration::from_secs(120));
+/// The interval between discovery attempts while someone wants to log in, unless the provider asks for more.
+const URGENT_RETRY: Duration = Duration::from_secs(10);
 /// How often the provider's metadata is refreshed.
 const DISCOVERY_INTERVAL: Duration = Duration::from_secs(6 * 3600);
 
@@ -32,8 +35,10 @@ const LIMITS: RequestLimits = RequestLimits { time: Duration::from_secs(10), bod
 /// Refreshes run in the background and get a longer timeout, because abandoning a response loses its rotated token.
 const REFRESH_LIMITS: RequestLimits = RequestLimits { time: Duration::from_secs(30), ..LIMITS };
 
-/// The name of the discovery endpoint in errors.
+// The names of the endpoints in errors.
 const DISCOVERY: &str = "discovery";
+const TOKEN: &str = "token";
+const USER_INFO: &str = "UserInfo";
 
 /// An identity provider, which may not have been discovered yet.
 pub struct Provider {
@@ -41,6 +46,10 @@ pub struct Provider {
     http: Arc<HttpClient>,
     refresh_http: HttpClient,
     metadata: ArcSwapOption<Metadata>,
+    /// The reason why the last attempt at discovery failed, if it did.
+    discovery_failure: ArcSwapOption<String>,
+    /// Notified when something needs the metadata before it is known.
+    is_wanted: Notify,
     keys: KeyCache,
 }
 
@@ -82,11 +91,11 @@ pub enum ProviderError {
     Unreachable(#[from] HttpError),
     #[error("identity provider discovery has not completed")]
     NotFound,
-    #[error("bad response from the identity provider's {endpoint} endpoint (HTTP {status}): {}", excerpt(.reason))]
-    BadResponse { endpoint: &'static str, status: u16, reason: String },
-    #[error("the identity provider's {endpoint} endpoint is rate-limiting this server (HTTP 429)")]
-    RateLimited { endpoint: &'static str, retry_after: Duration },
-    #[error("token request failed: {}", excerpt(.0))]
+    #[error("bad response from the identity provider's {endpoint} endpoint: {}", excerpt(.reason))]
+    BadResponse { endpoint: &'static str, reason: String },
+    #[error("the identity provider's {endpoint} endpoint {} returned {refusal}", excerpt(.url))]
+    Status { endpoint: &'static str, url: String, refusal: Refusal },
+    #[error("token request failed: {0}")]
     Refused(GrantError),
     #[error("invalid token from the identity provider: {}", excerpt(.0))]
     Token(#[from] TokenError),
@@ -96,30 +105,45 @@ pub enum ProviderError {
 
 impl From<FetchError> for ProviderError {
     fn from(error: FetchError) -> Self {
-        let (endpoint, status, reason) = match error {
+        let (endpoint, reason) = match error {
             FetchError::Unreachable(error) => return Self::Unreachable(error),
             FetchError::Interrupted => return Self::NotFound,
-            FetchError::Status { endpoint, url, status } => {
-                (endpoint, status.as_u16(), format!("request to {url} failed"))
-            }
-            FetchError::Malformed { endpoint, error } => (endpoint, 200, error.to_string()),
+            FetchError::Status { endpoint, url, refusal } => return Self::Status { endpoint, url, refusal },
+            FetchError::Malformed { endpoint, error } => (endpoint, error.to_string()),
             FetchError::OtherIssuer(issuer) => {
-                (DISCOVERY, 200, format!("the provider's issuer is {issuer:?}: set oidc.issuer to exactly that value"))
+                (DISCOVERY, format!("the provider's issuer is {issuer:?}: set oidc.issuer to exactly that value"))
             }
-            FetchError::InvalidUrl(_) | FetchError::InsecureKeys => (DISCOVERY, 200, error.to_string()),
+            FetchError::InvalidUrl(_) | FetchError::InsecureKeys => (DISCOVERY, error.to_string()),
         };
-        Self::BadResponse { endpoint, status, reason }
+        Self::BadResponse { endpoint, reason }
     }
 }
 
 impl ProviderError {
+    fn status(endpoint: &'static str, url: &Uri, reply: &HttpResponse) -> Self {
+        Self::Status { endpoint, url: url.to_string(), refusal: reply.refusal() }
+    }
+
+    /// Returns the delay that the provider has asked for, which can be zero, if it wants fewer requests.
+    pub(super) fn requested_delay(&self) -> Option<Duration> {
+        let Self::Status { refusal, .. } = self else { return None };
+        refusal.asks_to_wait().then_some(refusal.retry_after)
+    }
+
     /// Returns the message for an admin, with the settings to check if they are known.
     pub(super) fn for_admin(&self) -> String {
         match self {
             Self::Refused(GrantError::Rejected(response)) if response.rejects_client() => {
                 format!("{self}: check the client ID, the client secret and the redirect URI at the provider")
             }
-            Self::Unreachable(_) | Self::NotFound | Self::BadResponse { endpoint: DISCOVERY, .. } => {
+            Self::Status { .. } if self.is_transient() => self.to_string(),
+            Self::Status { endpoint: USER_INFO, .. } => {
+                format!("{self}: check oidc.scope, and that the provider lets this client read profiles")
+            }
+            Self::Unreachable(_)
+            | Self::NotFound
+            | Self::BadResponse { endpoint: DISCOVERY, .. }
+            | Self::Status { endpoint: DISCOVERY, .. } => {
                 format!("{self}: check the issuer URL")
             }
             _ => self.to_string(),
@@ -131,18 +155,17 @@ impl ProviderError {
         matches!(self, Self::Refused(GrantError::Rejected(response)) if response.is_invalid_grant())
     }
 
-    /// Returns true for a refusal other than `invalid_grant` that can be about the user, but can have other causes.
-    pub(super) fn may_be_revocation(&self) -> bool {
-        matches!(self, Self::Refused(GrantError::Rejected(it)) if it.may_be_about_user() && !it.is_invalid_grant())
+    /// Returns the code of a refusal other than `invalid_grant` that can be about the user, but can have other causes.
+    pub(super) fn unclear_code(&self) -> Option<&str> {
+        let Self::Refused(GrantError::Rejected(response)) = self else { return None };
+        (response.may_be_about_user() && !response.is_invalid_grant()).then_some(&response.error)
     }
 
     /// Returns true for an error that looks like an outage, but that is a refusal if it affects only one user. Dex
     /// responds with status 500 when its directory has deleted the user, and a proxy can hide a refusal's body.
     pub(super) fn is_ambiguous(&self) -> bool {
-        matches!(
-            self,
-            Self::BadResponse { endpoint: "token", status: 500, .. } | Self::Refused(GrantError::Rejected(_))
-        )
+        matches!(self, Self::Refused(GrantError::Rejected(_)))
+            || matches!(self, Self::Status { endpoint: TOKEN, refusal, .. } if refusal.status == 500 && !refusal.asks_to_wait())
     }
 
     /// Returns true if a code exchange may have failed because of the requested scope. Keycloak checks only then whether
@@ -153,17 +176,22 @@ impl ProviderError {
 
     /// Returns true if UserInfo rejected an access token, as it does once the user has been disabled.
     pub(super) fn is_user_info_refusal(&self) -> bool {
-        matches!(self, Self::BadResponse { endpoint: "UserInfo", status: 401 | 403, .. })
+        matches!(self, Self::Status { endpoint: USER_INFO, refusal, .. } if matches!(refusal.status.as_u16(), 401 | 403))
+            && !self.is_transient()
     }
 
     /// Returns true if the error is transient.
-    fn is_transient(&self) -> bool {
+    pub(super) fn is_transient(&self) -> bool {
         match self {
-            Self::Unreachable(_) | Self::NotFound | Self::RateLimited { .. } => true,
-            Self::BadResponse { status, .. } => *status >= 500 || *status == 429,
-            Self::Refused(_) | Self::Token(_) | Self::Claims(_) => false,
+            Self::Unreachable(_) | Self::NotFound => true,
+            Self::Status { refusal, .. } => is_transient(refusal),
+            Self::BadResponse { .. } | Self::Refused(_) | Self::Token(_) | Self::Claims(_) => false,
         }
     }
+}
+
+fn is_transient(refusal: &Refusal) -> bool {
+    matches!(refusal.status.as_u16(), 408 | 500..) || refusal.asks_to_wait()
 }
 
 /// This server's client credentials and settings.
@@ -209,26 +237,38 @@ impl Provider {
             // A copy of the cluster would spend the tokens that production needs.
             refresh_http: client(REFRESH_LIMITS),
             metadata: ArcSwapOption::empty(),
+            discovery_failure: ArcSwapOption::empty(),
+            is_wanted: Notify::new(),
             keys: KeyCache::new(issuer, KEY_OUTAGE),
         }
     }
 
     /// Returns the provider's metadata, or `None` if discovery has not succeeded yet.
     pub fn metadata(&self) -> Option<Arc<Metadata>> {
-        self.metadata.load_full()
+        let metadata = self.metadata.load_full();
+        if metadata.is_none() {
+            self.is_wanted.notify_one();
+        }
+        metadata
+    }
+
+    /// Returns the reason why logins are unavailable, if discovery has only failed so far.
+    pub fn discovery_failure(&self) -> Option<Arc<String>> {
+        self.discovery_failure.load_full().filter(|_| self.metadata.load().is_none())
     }
 
     /// Retries discovery until it succeeds or `time_limit` elapses.
     pub async fn find_within(&self, time_limit: Duration) -> Result<(), ProviderError> {
         let deadline = Instant::now() + time_limit;
-        let mut backoff = Backoff::new(RETRY.0, RETRY.1);
+        let mut backoff = Backoff::new(RETRY.0, URGENT_RETRY);
         loop {
-            match tokio::time::timeout_at(deadline, self.discover()).await {
-                Ok(Ok(())) => return Ok(()),
-                Ok(Err(error)) if Instant::now() + backoff.delay() >= deadline => return Err(error),
-                Ok(Err(_)) => backoff.pause().await,
-                Err(_) => return Err(ProviderError::NotFound),
+            let discovered = tokio::time::timeout_at(deadline, self.discover()).await;
+            let Err(error) = discovered.map_err(|_| ProviderError::NotFound)? else { return Ok(()) };
+            let delay = backoff.next_delay(error.requested_delay().unwrap_or_default());
+            if Instant::now() + delay >= deadline {
+                return Err(error);
             }
+            tokio::time::sleep(delay).await;
         }
     }
 
@@ -242,22 +282,28 @@ impl Provider {
                     tokio::time::sleep(DISCOVERY_INTERVAL).await;
                 }
                 Err(error) => {
-                    let known = self.metadata().is_some();
+                    let known = self.metadata.load().is_some();
                     tracing::warn!(issuer = self.issuer, %error, known, "OIDC discovery failed");
-                    backoff.pause().await;
+                    self.discovery_failure.store(Some(error.for_admin().into()));
+                    let requested = error.requested_delay().unwrap_or_default();
+                    let is_urgent = async {
+                        tokio::time::sleep(URGENT_RETRY.max(requested)).await;
+                        self.is_wanted.notified().await;
+                    };
+                    _ = tokio::time::timeout(backoff.next_delay(requested), is_urgent).await;
                 }
             }
         }
     }
 
     async fn discover(&self) -> Result<(), ProviderError> {
-        let bad_response = |reason: String| ProviderError::BadResponse { endpoint: DISCOVERY, status: 200, reason };
+        let bad_response = |reason: String| ProviderError::BadResponse { endpoint: DISCOVERY, reason };
         let Discovery { document, .. } = discover(&self.http, &self.issuer).await?;
         let metadata: Metadata = serde_json::from_slice(&document).map_err(|e| bad_response(e.to_string()))?;
         if self.issuer.starts_with("https://") && metadata.token_endpoint.scheme_str() != Some("https") {
             return Err(bad_response("token_endpoint must use HTTPS".into()));
         }
-        if self.metadata().is_none() {
+        if self.metadata.load().is_none() {
             tracing::info!(issuer = self.issuer, "OIDC discovery succeeded");
         }
         self.metadata.store(Some(Arc::new(metadata)));
@@ -269,14 +315,14 @@ impl Provider {
     pub(super) async fn check(&self, client: &ProviderClient<'_>, redirect_uri: &str) -> Result<(), ProviderError> {
         let metadata = self.metadata().ok_or(ProviderError::NotFound)?;
         fetch_keys(&self.http, &metadata.jwks_uri).await?;
-        let grant = [("grant_type", "authorization_code"), ("code", "settings-check"), ("redirect_uri", redirect_uri)];
+        let grant = made_up_grant(redirect_uri);
         let mut use_basic_auth = metadata.supports_basic_auth() && !client.secret.is_empty();
         loop {
             let (form, authorization) = token_request(client, &grant, use_basic_auth);
             let authorization = authorization.as_ref().map(|text| text.as_str());
             let request = HttpRequest { url: &metadata.token_endpoint, authorization, form: Some(&form) };
             let reply = self.http.ask(request).await?;
-            let response = ErrorResponse::parse(&reply.body);
+            let response = error_of(&reply);
             if !response.rejects_client() {
                 return Ok(());
             }
@@ -284,6 +330,20 @@ impl Provider {
             if !std::mem::take(&mut use_basic_auth) {
                 return Err(ProviderError::Refused(GrantError::Rejected(response)));
             }
+        }
+    }
+
+    /// Returns the code with which the provider refuses a request that involves no user. A refresh that fails with the
+    /// same code is not about its user either.
+    pub(super) async fn code_without_user(
+        &self,
+        client: &ProviderClient<'_>,
+        redirect_uri: &str,
+    ) -> Result<String, ProviderError> {
+        let metadata = self.metadata().ok_or(ProviderError::NotFound)?;
+        match redeem(&self.refresh_http, &metadata, client, &made_up_grant(redirect_uri)).await {
+            Err(ProviderError::Refused(GrantError::Rejected(response))) => Ok(response.error),
+            other => other.map(|_| String::new()),
         }
     }
 
@@ -397,12 +457,8 @@ impl Provider {
         let (Some(url), false) = (&metadata.userinfo_endpoint, access_token.is_empty()) else { return Ok(()) };
         let authorization = Sensitive::new(format!("Bearer {}", **access_token));
         let reply = self.http.ask(HttpRequest { url, authorization: Some(&authorization), form: None }).await?;
-        if reply.status == 429 {
-            return Err(ProviderError::RateLimited { endpoint: "UserInfo", retry_after: reply.retry_after });
-        }
         if !reply.status.is_success() {
-            let (status, reason) = (reply.status.as_u16(), format!("request to {url} failed"));
-            return Err(ProviderError::BadResponse { endpoint: "UserInfo", status, reason });
+            return Err(ProviderError::status(USER_INFO, url, &reply));
         }
         Ok(claims.add_user_info(&reply.body, client.groups_claim)?)
     }
@@ -438,32 +494,38 @@ async fn redeem(
         let authorization = authorization.as_ref().map(|text| text.as_str());
         let request = HttpRequest { url: &metadata.token_endpoint, authorization, form: Some(&form) };
         let reply = http.ask(request).await?;
-        if reply.status == 429 {
-            return Err(ProviderError::RateLimited { endpoint: "token", retry_after: reply.retry_after });
+        if !reply.status.is_success() && is_transient(&reply.refusal()) {
+            return Err(ProviderError::status(TOKEN, &metadata.token_endpoint, &reply));
         }
         // A provider may advertise Basic authentication but reject it for this client, and error codes vary. Only
         // `invalid_grant` shows that the client was authenticated, so retry other errors with the secret in the form.
-        let is_refused = reply.status.is_client_error() && !ErrorResponse::parse(&reply.body).is_invalid_grant();
+        let is_refused = reply.status.is_client_error() && !error_of(&reply).is_invalid_grant();
         if !use_basic_auth || !is_refused {
             // A provider that only accepts Basic authentication gave its reason for refusing the token the first time.
             // That attempt can also have used up a code.
-            let (second, is_code) = (ErrorResponse::parse(&reply.body), grant.iter().any(|(name, _)| *name == "code"));
+            let (second, is_code) = (error_of(&reply), grant.iter().any(|(name, _)| *name == "code"));
             let is_consequence = second.error == "invalid_client" || is_code && second.is_invalid_grant();
             break first_refusal.filter(|_| is_consequence).unwrap_or(reply);
         }
         first_refusal = Some(reply).filter(|it| it.status != 401);
         use_basic_auth = false;
     };
-    if reply.status.is_server_error() {
-        let reason = String::from("server error");
-        return Err(ProviderError::BadResponse { endpoint: "token", status: reply.status.as_u16(), reason });
-    }
-    if !reply.status.is_success() {
-        return Err(ProviderError::Refused(GrantError::Rejected(ErrorResponse::parse(&reply.body))));
+    let response = error_of(&reply);
+    // Some providers report errors with status 200.
+    if !reply.status.is_success() || !response.error.is_empty() {
+        return Err(ProviderError::Refused(GrantError::Rejected(response)));
     }
     serde_json::from_slice(&reply.body)
         // The parser's message may quote a token.
         .map_err(|_| ProviderError::Refused(GrantError::MalformedResponse))
+}
+
+fn error_of(reply: &HttpResponse) -> ErrorResponse {
+    ErrorResponse::new(&reply.body, reply.refusal())
+}
+
+fn made_up_grant(redirect_uri: &str) -> [(&str, &str); 3] {
+    [("grant_type", "authorization_code"), ("code", "settings-check"), ("redirect_uri", redirect_uri)]
 }
 
 /// Returns the form body and, if `use_basic_auth` is set, the `Authorization` header.
@@ -506,10 +568,12 @@ mod tests {
     #[test]
     fn provider_errors_are_one_bounded_line() {
         let forged = format!("a\nINFO forged\u{2028}{}", "x".repeat(100_000));
-        let rejected = GrantError::Rejected(ErrorResponse { error: forged.clone(), ..ErrorResponse::default() });
+        let head = http::Response::new(()).into_parts().0;
+        let body = serde_json::json!({ "error": forged }).to_string().into_bytes();
+        let rejected = GrantError::Rejected(ErrorResponse::new(&body, Refusal::of(&head, &body)));
         for error in [ProviderError::Refused(rejected), ProviderError::Claims(ClaimError::Form(forged))] {
             let text = error.to_string();
-            assert!(text.len() < 400 && text.contains("a INFO forged x") && text.ends_with(" bytes)"), "{text}");
+            assert!(text.len() < 500 && text.contains("a INFO forged x") && text.ends_with("..."), "{text}");
         }
     }
 }

@@ -9,11 +9,11 @@
 //! | Claims that violate `allowed_groups`, `allowed_users` or `allowed_domains` | The user is disabled. |
 //! | `invalid_grant` | The user is disabled, or gets a grace period. |
 //! | `invalid_grant` for many users at once | The users keep their access, and the cluster reports a warning. |
-//! | Any other refusal that is not about this server's client | The user gets a grace period. |
+//! | Any other refusal | The user gets a grace period, unless a request without a user is refused in the same way. |
 //! | Status 500 or an unreadable refusal repeatedly, while other users are confirmed | The user gets a grace period. |
 //! | New tokens, but status 401 or 403 from UserInfo | Nothing changes. The next token request shows whether the user was just disabled. |
-//! | Status 429 | Nothing changes. The round ends, and the next one waits for `Retry-After`. |
-//! | Any other error, or no response within 30 seconds | Nothing changes. The leader retries every minute. |
+//! | Status 429, or a `Retry-After` header | Nothing changes. The round ends, and the next one waits for `Retry-After`. |
+//! | Any other error, or no response within 30 seconds | Nothing changes. The leader retries after a minute, and doubles the delay up to 15 minutes. |
 //!
 //! A user who is not confirmed loses access after `users.reauthenticate_after`, which the state machine enforces.
 //!
@@ -28,7 +28,9 @@
 //! - The refresh is more than 10 minutes overdue.
 
 use super::claims::Claims;
+use super::login::redirect_uri;
 use super::provider::ProviderError;
+use super::refresh_retries::Retries;
 use super::refusals::{Breaker, Circumstances, Refusal, is_mass_refusal};
 use super::{DiscoveredProvider, Oidc, access_rules, seal, user_access};
 use futures::StreamExt;
@@ -39,10 +41,8 @@ use rand::seq::SliceRandom;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
-use tokio::sync::watch;
+use tokio::sync::{OnceCell, watch};
 
-/// How often the leader looks for users who are due. Failed refreshes are retried at the same rate.
-const POLL_INTERVAL: Duration = Duration::from_secs(60);
 /// The maximum number of concurrent requests to one provider.
 const CONCURRENCY: usize = 4;
 const WRITE_RETRY: Duration = Duration::from_secs(1);
@@ -64,6 +64,9 @@ pub struct Refresher<'a> {
     /// The delay that the provider asked for in this round. Logins count toward the same rate limit, so further
     /// refreshes would lock people out.
     backoff: OnceLock<Duration>,
+    retries: Retries,
+    /// The provider's error code for a request without a user, once this round has needed it.
+    code_without_user: OnceCell<Option<String>>,
 }
 
 /// The result of refreshing one user.
@@ -104,7 +107,7 @@ impl Oidc {
                 continue;
             };
             while refresher.wait_for_next_round().await {
-                refresher.run_round().await;
+                refresher.run_round_except(&refresher.retries.waiting()).await;
             }
         }
     }
@@ -142,16 +145,14 @@ impl<'a> Refresher<'a> {
         let leadership = oidc.environment.cluster.leadership();
         let view = oidc.environment.cluster.linearizable().await?;
         let doubtful = tokens_of(&view, idp).map(|(user, token)| (user, token.clone())).collect();
-        Ok(Self { oidc, idp, interval, leadership, doubtful, backoff: OnceLock::new() })
+        let (backoff, retries, code_without_user) = (OnceLock::new(), Retries::new(interval), OnceCell::new());
+        Ok(Self { oidc, idp, interval, leadership, doubtful, backoff, retries, code_without_user })
     }
 
     /// Waits for the next round, or returns false as soon as the term ends. That doesn't cancel a round, which
     /// could lose a rotated token.
     async fn wait_for_next_round(&mut self) -> bool {
-        let pause = self
-            .interval
-            .clamp(Duration::from_secs(1), POLL_INTERVAL)
-            .max(self.backoff.get().copied().unwrap_or_default());
+        let pause = self.retries.pause(self.backoff.get().copied().unwrap_or_default());
         tokio::time::timeout(pause, self.leadership.changed()).await.is_err() && self.is_current()
     }
 
@@ -164,11 +165,14 @@ impl<'a> Refresher<'a> {
     }
 
     /// Refreshes the users who are due, and then acts on the refusals.
-    pub async fn run_round(&mut self) {
+    pub(super) async fn run_round_except(&mut self, waiting: &BTreeSet<UserId>) {
         let (view, now) = (self.cluster().view(), self.oidc.now());
         self.backoff.take();
+        self.code_without_user.take();
         self.doubtful.retain(|user, token| view.refresh_token(*user).is_some_and(|it| it.sealed == token.sealed));
         let mut due: Vec<_> = tokens_of(&view, self.idp).filter(|(_, token)| self.is_due(token, now)).collect();
+        self.retries.keep_only(&due.iter().map(|(user, _)| *user).collect());
+        due.retain(|(user, _)| !waiting.contains(user));
         // Rounds can end early, so a fixed order might never reach the last users.
         due.shuffle(&mut rand::rng());
         let mut attempts = self.refresh_all(due.into_iter().map(|(user, _)| user).collect()).await;
@@ -190,6 +194,7 @@ impl<'a> Refresher<'a> {
 
         let (refused, confirmed) = tally(&attempts);
         let confirmed = confirmed + accepted.len();
+        self.retries.note_round(self.backoff.get().is_some() && confirmed == 0);
         // Without a whole sample, a mass refusal would look like a single one.
         let lacks_sample = self.backoff.get().is_some() && refused + confirmed < SAMPLE_SIZE;
         let circumstances = Circumstances {
@@ -199,6 +204,9 @@ impl<'a> Refresher<'a> {
             mass_refusal: is_mass_refusal(refused, confirmed),
         };
         for (user, attempt) in attempts {
+            if matches!(attempt, Attempt::ClaimsWithheld | Attempt::Failed(_) | Attempt::FailedAgain(_)) {
+                self.retries.note_failure(user);
+            }
             match attempt {
                 Attempt::Confirmed => count("confirmed"),
                 Attempt::ClaimsWithheld => {
@@ -268,6 +276,7 @@ impl<'a> Refresher<'a> {
         let Self { oidc, idp, .. } = *self;
         let fail = |token: &RefreshToken, error: &dyn std::fmt::Display| {
             tracing::warn!(%user, issuer = idp.rules.issuer, %error, "failed to refresh user; access is unchanged");
+            idp.last_refresh_failure.store(Some(error.to_string().into()));
             Attempt::Failed(token.clone().into())
         };
         let Some(known) = self.cluster().view().refresh_token(user).cloned().filter(|_| self.is_current()) else {
@@ -287,18 +296,15 @@ impl<'a> Refresher<'a> {
         let Some(secret) = oidc.refresh_tokens.open::<String>(&stored.sealed).map(|(_, it)| Sensitive::new(it)) else {
             return fail(&stored, &"the stored token cannot be decrypted");
         };
-        let back_off = |error: &ProviderError| {
-            if let ProviderError::RateLimited { retry_after, .. } = error {
-                self.backoff.get_or_init(|| *retry_after);
-            }
-        };
+        let back_off = |error: &ProviderError| self.back_off(error);
         let tokens = match idp.provider.refresh(&idp.client(), &secret).await.inspect_err(back_off) {
             Ok(tokens) => tokens,
             Err(error) => {
                 let refused = |refusal| {
                     Box::new(RefusedUser { token: stored.clone(), refusal, reason: error.to_string(), claims: None })
                 };
-                if let Some(refusal) = self.classify(user, &stored, &error) {
+                if let Some(refusal) = self.classify(user, &stored, &error).await {
+                    idp.last_refresh_failure.store(Some(error.to_string().into()));
                     return Attempt::Refused(refused(refusal));
                 }
                 let failed = fail(&stored, &error);
@@ -331,12 +337,14 @@ impl<'a> Refresher<'a> {
             Ok(claims) => claims,
             Err(error) if error.is_user_info_refusal() => {
                 tracing::warn!(%user, issuer = idp.rules.issuer, %error, "UserInfo was refused; access is unchanged");
+                idp.last_refresh_failure.store(Some(error.for_admin().into()));
                 return Attempt::ClaimsWithheld;
             }
             Err(error) => return fail(&stored, &error),
         };
         if let Err(denied) = access_rules::check_known_claims(&claims, &idp.rules) {
             let (refusal, reason) = (Refusal::Claims, denied.name().into());
+            idp.last_refresh_failure.store(Some(denied.to_string().into()));
             return Attempt::Refused(Box::new(RefusedUser { token: stored, refusal, reason, claims: Some(claims) }));
         }
         let is_inconclusive = view.has_current_rules()
@@ -346,11 +354,33 @@ impl<'a> Refresher<'a> {
         Attempt::Confirmed
     }
 
+    fn back_off(&self, error: &ProviderError) {
+        if let Some(delay) = error.requested_delay() {
+            self.backoff.get_or_init(|| delay);
+        }
+    }
+
+    /// Returns true if a refusal with a code other than `invalid_grant` seems to be about the token's user. The wording
+    /// of such codes differs between providers, so this compares it with a request that has no user.
+    async fn may_be_revocation(&self, error: &ProviderError) -> bool {
+        let Some(code) = error.unclear_code() else { return false };
+        // A made-up request can deserve this standard code, so the comparison would show nothing.
+        if code == "invalid_request" {
+            return true;
+        }
+        let ask = || async {
+            let uri = redirect_uri(&self.oidc.environment.server_url.get(), self.cluster().tailnet());
+            let code = self.idp.provider.code_without_user(&self.idp.client(), &uri).await;
+            code.inspect_err(|error| self.back_off(error)).ok()
+        };
+        self.code_without_user.get_or_init(ask).await.as_ref().is_some_and(|other| other != code)
+    }
+
     /// Returns `None` if the error is not about this token, such as an outage or a wrong client secret.
-    fn classify(&self, user: UserId, token: &RefreshToken, error: &ProviderError) -> Option<Refusal> {
+    async fn classify(&self, user: UserId, token: &RefreshToken, error: &ProviderError) -> Option<Refusal> {
         // Providers disagree about the error code for another client's token.
         let is_other_client = token.client_id.as_ref().is_some_and(|id| *id != self.idp.rules.client_id);
-        if is_other_client && matches!(error, ProviderError::Refused(_)) || error.may_be_revocation() {
+        if is_other_client && matches!(error, ProviderError::Refused(_)) || self.may_be_revocation(error).await {
             return Some(Refusal::DoubtfulToken);
         }
         // No admin has chosen a lifetime for tokens that the settings don't ask for, so they may simply expire.

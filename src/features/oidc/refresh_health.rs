@@ -1,4 +1,4 @@
-//! Reports problems with refreshes in `cluster status` and in the metrics.
+//! Reports problems with discovery and refreshes in `cluster status` and in the metrics.
 
 use super::refresh::tokens_of;
 use super::refusals::Breaker;
@@ -7,6 +7,7 @@ use metrics::{describe_counter, describe_gauge, gauge};
 use quorumscale_cluster::Concern;
 use quorumscale_state::people::provider_id::id_prefixes;
 use quorumscale_state::{RefreshToken, State, Time, User};
+use std::sync::Arc;
 use std::time::Duration;
 
 const REPORT_INTERVAL: Duration = Duration::from_secs(2);
@@ -25,6 +26,7 @@ pub struct RefreshHealth<'a> {
     stale_after: Duration,
     /// Users who have a node but not the token that the settings ask for.
     unchecked: usize,
+    last_failure: Option<Arc<String>>,
 }
 
 impl<'a> RefreshHealth<'a> {
@@ -49,6 +51,7 @@ impl<'a> RefreshHealth<'a> {
             stale: tokens.iter().filter(|token| is_stale(token)).count(),
             stale_after,
             unchecked: state.users().filter(|user| is_unchecked(user)).count(),
+            last_failure: idp.last_refresh_failure.load_full(),
         })
     }
 
@@ -65,10 +68,13 @@ impl<'a> RefreshHealth<'a> {
         if *stale > 0 {
             warnings.push(format!(
                 "identity provider {provider:?} has not confirmed {stale} {} for more than {:#}, and they keep their \
-                 access for users.reauthenticate_after. The leader's log has the reason; run \"quorumscale users disable\" for anyone who has left",
+                 access for users.reauthenticate_after. Run \"quorumscale users disable\" for anyone who has left",
                 if *stale == 1 { "user" } else { "users" },
                 jiff::SignedDuration::try_from(self.stale_after).unwrap_or(jiff::SignedDuration::MAX),
             ));
+        }
+        if let (Some(warning), Some(failure)) = (warnings.last_mut(), &self.last_failure) {
+            *warning += &format!(". The last reason was: {failure}");
         }
         if *unchecked > 0 {
             warnings.push(format!(
@@ -120,6 +126,11 @@ impl Oidc {
                 (cluster.is_leader() && cluster.is_production() && !warnings.is_empty())
                     .then(|| warnings.join(". Also, ")),
             );
+            let failures = self.providers.iter().filter_map(|idp| {
+                let failure = idp.provider.discovery_failure()?;
+                Some(format!("logins through identity provider {:?} are unavailable: {failure}", idp.rules.name))
+            });
+            cluster.report(Concern::IdentityProviders, failures.reduce(|all, next| format!("{all}. Also, {next}")));
             cluster.metronome().tick(REPORT_INTERVAL).await;
         }
     }

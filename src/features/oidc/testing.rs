@@ -53,6 +53,8 @@ struct Inner {
     post_only: bool,
     /// The error code for failed client authentication.
     refusal: &'static str,
+    /// The error code for every token request.
+    client_error: Option<&'static str>,
     advertises_post: bool,
     /// The subject of each valid refresh token. Tokens are single-use.
     refresh_tokens: BTreeMap<String, String>,
@@ -62,7 +64,7 @@ struct Inner {
     /// The error code for a refresh token that is not valid.
     refresh_error: &'static str,
     loses_responses: bool,
-    /// The number of token requests that were rejected by a rate limit, while there is one.
+    /// The number of requests that were rejected by a rate limit, while there is one.
     throttled: Option<usize>,
     /// The number of refreshes after which all users are disabled.
     refreshes_left: Option<usize>,
@@ -107,6 +109,7 @@ impl Fake {
             redeemed: 0,
             post_only: false,
             refusal: "invalid_client",
+            client_error: None,
             advertises_post: true,
             refresh_tokens: BTreeMap::new(),
             accounts: BTreeMap::new(),
@@ -233,11 +236,16 @@ impl Fake {
         self.inner().refreshes_left = Some(count);
     }
 
+    /// Refuses this server's credentials with `error`, or accepts them again.
+    pub fn refuse_client(&self, error: Option<&'static str>) {
+        self.inner().client_error = error;
+    }
+
     pub fn set_refresh_error(&self, code: &'static str) {
         self.inner().refresh_error = code;
     }
 
-    /// Starts or stops rejecting token requests with status 429, and returns the number rejected so far.
+    /// Starts or stops rejecting discovery and token requests with status 429, and returns the number rejected so far.
     pub fn throttle(&self, is_on: bool) -> usize {
         std::mem::replace(&mut self.inner().throttled, is_on.then_some(0)).unwrap_or_default()
     }
@@ -294,9 +302,13 @@ fn sign(key: &EcdsaKeyPair, key_id: &str, claims: &Value) -> String {
 
 async fn configuration(State(shared): State<Arc<Shared>>) -> Response {
     let issuer = &shared.issuer;
-    let inner = shared.inner.lock().unwrap();
+    let mut inner = shared.inner.lock().unwrap();
     if inner.broken {
         return StatusCode::BAD_GATEWAY.into_response();
+    }
+    if let Some(count) = &mut inner.throttled {
+        *count += 1;
+        return (StatusCode::TOO_MANY_REQUESTS, [("retry-after", "300")], "Quota exceeded").into_response();
     }
     let methods = if inner.post_only && inner.advertises_post {
         json!(["client_secret_post"])
@@ -341,6 +353,9 @@ async fn token(State(shared): State<Arc<Shared>>, headers: HeaderMap, RawForm(fo
         let status = if error == "server_error" { StatusCode::INTERNAL_SERVER_ERROR } else { StatusCode::BAD_REQUEST };
         (status, Json(json!({ "error": error }))).into_response()
     };
+    if let Some(error) = inner.client_error {
+        return refuse(error);
+    }
     let is_known = match headers.get("authorization") {
         Some(basic) => {
             let expected = STANDARD.encode("quorum%3Ascale:se%3Acr+et");
@@ -399,7 +414,10 @@ async fn user_info(State(shared): State<Arc<Shared>>, headers: HeaderMap) -> Res
         None if refreshed.is_empty() => Json(json!({ "sub": inner.subject })).into_response(),
         None => Json(json!({ "sub": refreshed.trim() })).into_response(),
         Some(Ok(info)) => Json(info).into_response(),
-        Some(Err(status)) => status.into_response(),
+        Some(Err(status)) => {
+            let sent = headers["authorization"].to_str().unwrap();
+            (*status, Json(json!({ "error": { "message": format!("No consent for {sent}") } }))).into_response()
+        }
     }
 }
 
@@ -452,6 +470,13 @@ impl crate::Oidc {
         idp: &crate::DiscoveredProvider,
     ) -> Result<(), quorumscale_cluster::WriteError> {
         self.rename_unverified_users(idp).await
+    }
+}
+
+impl Refresher<'_> {
+    /// Runs a round as if the delays after earlier failures had passed.
+    pub async fn run_round(&mut self) {
+        self.run_round_except(&Default::default()).await;
     }
 }
 

@@ -7,7 +7,7 @@ use http::{Request, StatusCode, header};
 use http_body_util::Full;
 use quorumscale_cluster::Cluster;
 use quorumscale_state::{Command, Webhook, WebhookAttempt, WebhookEdit, WebhookProvider};
-use quorumscale_util::http_client::{RequestError, RequestLimits};
+use quorumscale_util::http_client::{Refusal, RequestError, RequestLimits};
 use quorumscale_util::live::Live;
 use quorumscale_util::outbound::Outbound;
 use std::ops::Range;
@@ -38,8 +38,8 @@ pub(crate) struct Sender {
     pub server_url: Live<String>,
 }
 
-/// Why events were not delivered. Messages include no part of the response except its status, so that an endpoint
-/// can't be used to read internal services.
+/// Why events were not delivered. Messages quote only the description in an error response, so that an endpoint can't
+/// be used to read data from internal services.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum DeliveryError {
     #[error("the endpoint's URL cannot be decrypted: set it again")]
@@ -48,15 +48,19 @@ pub(crate) enum DeliveryError {
     Request(#[from] RequestError),
     #[error("the receiver returned {0}, but redirects are not followed: change the webhook's URL to the final one")]
     Redirect(StatusCode),
-    /// Includes the delay from `Retry-After`.
     #[error("the receiver returned {0}")]
-    Rejected(StatusCode, Duration),
+    Rejected(Refusal),
 }
 
 impl DeliveryError {
+    /// Returns the delay that the receiver has asked for, or zero.
+    pub fn retry_after(&self) -> Duration {
+        if let Self::Rejected(refusal) = self { refusal.retry_after } else { Duration::ZERO }
+    }
+
     /// Returns true if the event itself may be the cause, given the number of earlier failures in a row.
     fn may_be_caused_by_event(&self, failures: u32) -> bool {
-        let Self::Rejected(status, Duration::ZERO) = self else { return false };
+        let Self::Rejected(Refusal { status, retry_after: Duration::ZERO, .. }) = self else { return false };
         match status.as_u16() {
             400 | 403 | 409 | 413 | 422 => failures >= FAILURES_BEFORE_SKIPPING,
             500 => failures >= CRASHES_BEFORE_SKIPPING,
@@ -79,20 +83,20 @@ impl Sender {
         let (started, timer) = (self.cluster.now(), Instant::now());
         let mut result = self.send(&webhook, payload.body.clone()).await;
         let failures = self.cluster.view().webhook_queue(id).failures;
-        if result.as_ref().is_err_and(|error| error.may_be_caused_by_event(failures))
-            && let Some((number, later, status)) = self.skip_rejected(id, failures).await
-        {
-            if number > first {
-                tracing::warn!(webhook = id, count = number - first, oldest = ?payload.kinds, "dropping webhook events that the receiver rejects");
+        let mut requested_delay = result.as_ref().err().map(DeliveryError::retry_after).unwrap_or_default();
+        if result.as_ref().is_err_and(|error| error.may_be_caused_by_event(failures)) {
+            match self.skip_rejected(id, failures).await {
+                Ok((number, later, status)) => {
+                    if number > first {
+                        tracing::warn!(webhook = id, count = number - first, oldest = ?payload.kinds, "dropping webhook events that the receiver rejects");
+                    }
+                    (first, payload, result) = (number, later, Ok(status));
+                }
+                Err(delay) => requested_delay = delay,
             }
-            (first, payload, result) = (number, later, Ok(status));
         }
-        let requested_delay = match result {
-            Err(DeliveryError::Rejected(_, delay)) => delay,
-            _ => Duration::ZERO,
-        };
         let status = match &result {
-            Ok(status) | Err(DeliveryError::Redirect(status) | DeliveryError::Rejected(status, _)) => {
+            Ok(status) | Err(DeliveryError::Redirect(status) | DeliveryError::Rejected(Refusal { status, .. })) => {
                 Some(status.as_u16())
             }
             Err(DeliveryError::UnreadableUrl | DeliveryError::Request(_)) => None,
@@ -118,13 +122,15 @@ impl Sender {
             tracing::debug!(webhook = id, %error, "cannot record a webhook delivery");
             sleep(CLUSTER_RETRY).await;
         }
-        tokio::join!(sleep(pause(&webhook)), self.wait_as_requested(id, requested_delay));
+        tokio::join!(sleep(pause(&webhook)), self.wait_as_requested(&webhook, requested_delay));
     }
 
     /// Waits for the delay from `Retry-After`. It is also stored, so that admins see it and a new leader honors it.
-    async fn wait_as_requested(&self, id: u64, delay: Duration) {
-        let (end, mut is_stored) = (Instant::now() + delay, false);
-        while Instant::now() < end {
+    async fn wait_as_requested(&self, webhook: &Webhook, delay: Duration) {
+        let (id, end, mut is_stored) = (webhook.id, Instant::now() + delay, false);
+        // The delay doesn't apply to a new URL.
+        let is_replaced = || self.cluster.view().webhook(id).is_some_and(|current| current.url != webhook.url);
+        while Instant::now() < end && !is_replaced() {
             let queue = self.cluster.view().webhook_queue(id);
             // A test event clears the stored time, but has to wait too.
             if (!is_stored || queue.retry_at.is_none()) && queue.pending() > 0 {
@@ -137,26 +143,31 @@ impl Sender {
     }
 
     /// Returns the oldest event that the receiver accepts. Recording it drops those before it. A receiver that rejects
-    /// everything, for example because of a wrong secret, loses no events.
-    async fn skip_rejected(&self, id: u64, failures: u32) -> Option<Accepted> {
-        let (position, later) = self.send_each(id, 1..MAX_SKIPPED + 1, failures).await??;
+    /// everything, for example because of a wrong secret, loses no events. The error is the delay that it asked for, or zero.
+    async fn skip_rejected(&self, id: u64, failures: u32) -> Result<Accepted, Duration> {
+        let (position, later) = self.send_each(id, 1..MAX_SKIPPED + 1, failures).await?.ok_or(Duration::ZERO)?;
         // The receiver may just have been fixed, so the earlier events get another attempt.
-        Some(self.send_each(id, 0..position, failures).await?.map_or(later, |(_, earlier)| earlier))
+        Ok(self.send_each(id, 0..position, failures).await?.map_or(later, |(_, earlier)| earlier))
     }
 
-    /// Sends the events at these positions in the queue, one at a time, until one is accepted. Returns `Some(None)` if
-    /// all of them are rejected, and `None` after any other failure.
-    async fn send_each(&self, id: u64, positions: Range<usize>, failures: u32) -> Option<Option<(usize, Accepted)>> {
+    /// Sends the events at these positions in the queue, one at a time, until one is accepted. Returns `None` if all
+    /// of them are rejected. Any other failure ends it with the delay that the receiver asked for, or zero.
+    async fn send_each(
+        &self,
+        id: u64,
+        positions: Range<usize>,
+        failures: u32,
+    ) -> Result<Option<(usize, Accepted)>, Duration> {
         for skipped in positions {
-            let (webhook, number, payload) = self.prepare(id, skipped).await?;
+            let (webhook, number, payload) = self.prepare(id, skipped).await.ok_or(Duration::ZERO)?;
             sleep(pause(&webhook)).await;
             match self.send(&webhook, payload.body.clone()).await {
-                Ok(status) => return Some(Some((skipped, (number, payload, status)))),
+                Ok(status) => return Ok(Some((skipped, (number, payload, status)))),
                 Err(error) if error.may_be_caused_by_event(failures) => {}
-                Err(_) => return None,
+                Err(error) => return Err(error.retry_after()),
             }
         }
-        Some(None)
+        Ok(None)
     }
 
     /// Returns the endpoint, and the number of the first event and the payload of its next request.
@@ -183,13 +194,12 @@ impl Sender {
             .header("Tailscale-Webhook-Signature", secrets::signature(&secret, self.cluster.now(), &body))
             .body(Full::new(body))
             .map_err(RequestError::InvalidRequest)?;
-        // The response body is never read.
         let client = self.outbound.client(RequestLimits { time: TIMEOUT, body: 0 });
         let response = client.stream(request, TIMEOUT).await?;
         match response.status() {
             status if status.is_success() => Ok(status),
             status if status.is_redirection() => Err(DeliveryError::Redirect(status)),
-            status => Err(DeliveryError::Rejected(status, response.retry_after())),
+            _ => Err(DeliveryError::Rejected(response.refusal().await)),
         }
     }
 }

@@ -24,7 +24,7 @@
 //! | Situation | Result |
 //! |---|---|
 //! | Status 413 (too large) | The retry has a single event, without `oldPolicy` and `newPolicy` |
-//! | A `Retry-After` header | Nothing is sent until then, not even by `webhooks test`. The limit is 10 minutes |
+//! | A `Retry-After` header | Nothing is sent until then, not even by `webhooks test`. The limit is an hour |
 //! | More than 10,000 events are waiting | The oldest event is dropped. If a node or a member caused the new event about a node, that event is dropped instead |
 //! | 5,000 events about one owner's nodes are waiting | Further events that nodes or members cause about them are dropped |
 //! | The webhook is deleted | Waiting events are discarded, and `webhookDeleted` is attempted up to five times |

@@ -62,6 +62,6 @@ async fn deliver(sender: &Sender, id: u64, alert: &Alert) -> Option<()> {
         meters::count_attempt(result.is_ok());
         let Err(error) = result else { return Some(()) };
         tracing::warn!(webhook = id, endpoint = %webhook.url.origin, %error, "cannot report the lost quorum");
-        backoff.pause().await;
+        sleep(backoff.next_delay(error.retry_after())).await;
     }
 }

@@ -2,8 +2,8 @@
 
 use crate::{KeySet, excerpt};
 use bytes::Bytes;
-use http::{StatusCode, Uri};
-use quorumscale_util::http_client::{HttpClient, HttpError, HttpRequest};
+use http::Uri;
+use quorumscale_util::http_client::{HttpClient, HttpError, HttpRequest, Refusal, holds};
 use serde::{Deserialize, Deserializer};
 use std::sync::Arc;
 
@@ -24,8 +24,8 @@ pub enum FetchError {
     Unreachable(#[from] HttpError),
     #[error("{0:?} is not a valid URL")]
     InvalidUrl(String),
-    #[error("the request to {} returned {status}", excerpt(.url))]
-    Status { endpoint: &'static str, url: String, status: StatusCode },
+    #[error("the request to {} returned {refusal}", excerpt(.url))]
+    Status { endpoint: &'static str, url: String, refusal: Refusal },
     #[error("invalid {endpoint} response: {}", excerpt(.error))]
     Malformed { endpoint: &'static str, error: Arc<serde_json::Error> },
     #[error("the discovery document names the issuer {:?}: use exactly that value", excerpt(.0))]
@@ -72,10 +72,13 @@ pub fn url<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Uri, D::Error> 
     uri.filter(is_web).ok_or_else(|| serde::de::Error::custom(format!("{text:?} is not an HTTP or HTTPS URL")))
 }
 
+/// Repeats a refusal without a request for as long as its `Retry-After` asks.
 async fn get(http: &HttpClient, endpoint: &'static str, url: &Uri) -> Result<Bytes, FetchError> {
+    let refused = |refusal| FetchError::Status { endpoint, url: url.to_string(), refusal };
+    holds::check(url).map_err(refused)?;
     let reply = http.ask(HttpRequest { url, authorization: None, form: None }).await?;
     if !reply.status.is_success() {
-        return Err(FetchError::Status { endpoint, url: url.to_string(), status: reply.status });
+        return Err(refused(holds::record(url, reply.refusal())));
     }
     Ok(reply.body)
 }

@@ -11,6 +11,7 @@ use crate::discovery::FetchError;
 use crate::{KeySet, TokenError};
 use futures::FutureExt;
 use futures::future::{BoxFuture, OptionFuture, Shared};
+use quorumscale_util::backoff::Backoff;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::time::Instant;
@@ -19,6 +20,8 @@ use tokio::time::Instant;
 const MAX_AGE: Duration = Duration::from_secs(3600);
 /// The minimum interval between fetches that are triggered by an unverifiable token.
 const MIN_FORCED_INTERVAL: Duration = Duration::from_secs(10);
+/// The longest delay after a failed fetch, unless the issuer asks for more.
+const MAX_RETRY_DELAY: Duration = Duration::from_secs(120);
 
 /// A function that requests an issuer's current keys.
 pub type FetchKeys<'a> = &'a (dyn Fn() -> BoxFuture<'static, Result<KeySet, FetchError>> + Sync);
@@ -33,7 +36,7 @@ pub struct KeyCache {
 /// How a cache behaves while its issuer is unavailable.
 #[derive(Clone, Copy)]
 pub struct OutagePolicy {
-    /// The minimum time from a failed fetch to the next one.
+    /// The minimum time from a failed fetch to the next one. It doubles with each further failure.
     pub retry_delay: Duration,
     /// How long keys remain usable if they cannot be fetched again.
     pub max_age: Duration,
@@ -56,6 +59,8 @@ struct Cached {
     keys: Option<(Arc<KeySet>, Instant)>,
     /// The error and time of the last fetch, if it failed.
     failure: Option<(FetchError, Instant)>,
+    /// The number of fetches in a row that have failed.
+    failures: u32,
     /// When an unverifiable token last triggered a fetch.
     last_forced: Option<Instant>,
     pending: Option<PendingFetch>,
@@ -115,7 +120,8 @@ impl KeyCache {
 
     /// Starts a fetch, unless one is in progress or has just failed.
     fn start_fetch(&self, cached: &mut Cached, fetch: FetchKeys<'_>) {
-        let has_just_failed = cached.failure.as_ref().is_some_and(|(_, at)| at.elapsed() < self.policy.retry_delay);
+        let backoff = Backoff::new(self.policy.retry_delay, MAX_RETRY_DELAY).after(cached.failures.saturating_sub(1));
+        let has_just_failed = cached.failure.as_ref().is_some_and(|(_, at)| at.elapsed() < backoff.delay());
         if cached.pending.is_some() || has_just_failed {
             return;
         }
@@ -124,6 +130,7 @@ impl KeyCache {
             let fetched = request.await;
             let mut cached = lock(&shared);
             cached.pending = None;
+            cached.failures = if fetched.is_ok() { 0 } else { cached.failures.saturating_add(1) };
             match fetched {
                 Ok(keys) => (cached.keys, cached.failure) = (Some((Arc::new(keys), Instant::now())), None),
                 Err(error) => {

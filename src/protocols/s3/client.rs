@@ -11,7 +11,7 @@ use bytes::Bytes;
 use http::{Method, Request, header};
 use md5::{Digest, Md5};
 use quorumscale_util::backoff::Backoff;
-use quorumscale_util::http_client::{HttpClient, RequestLimits, StreamingResponse};
+use quorumscale_util::http_client::{HttpClient, RequestLimits, StreamingResponse, holds};
 use rusty_s3::actions::{ListObjectsV2, ListObjectsV2Response};
 use rusty_s3::{Bucket, Credentials, S3Action};
 use std::time::Duration;
@@ -45,6 +45,12 @@ pub struct S3Client {
 enum Identity {
     AccessKey(Credentials),
     Role(Role),
+}
+
+impl Identity {
+    fn secret(&self) -> Option<&str> {
+        if let Self::AccessKey(key) = self { Some(key.secret()) } else { None }
+    }
 }
 
 impl S3Target {
@@ -206,17 +212,24 @@ impl S3Client {
         let started = tokio::time::Instant::now();
         let mut backoff = Backoff::new(FIRST_RETRY, RETRY_TIME).with_factor(3.0);
         loop {
-            match self.send(method.clone(), url, None).await {
-                Err(cause) if cause.is_transient() && started.elapsed() + backoff.delay() < RETRY_TIME => {
-                    backoff.pause().await
-                }
+            let cause = match self.send(method.clone(), url, None).await {
+                Err(cause) if cause.is_transient() => cause,
                 result => return result,
+            };
+            let limit = if cause.retry_after().is_zero() { RETRY_TIME } else { LIMITS.time };
+            let delay = backoff.next_delay(cause.retry_after());
+            if started.elapsed() + delay >= limit {
+                return Err(cause);
             }
+            tokio::time::sleep(delay).await;
         }
     }
 
     /// Sends a request, and returns the response if it reports success.
     async fn send(&self, method: Method, url: &str, body: Option<Payload>) -> Result<StreamingResponse, Cause> {
+        // Backups, the archive and log streams each have their own clients and retry loops.
+        let account = (&self.service, self.bucket.name(), self.identity.secret());
+        holds::check(account).map_err(|refusal| Cause::refused(refusal, &[]))?;
         let mut request = Request::builder().method(method).uri(url);
         if let Some(Payload { size, md5, .. }) = &body {
             request = request.header(header::CONTENT_LENGTH, *size).header(CONTENT_MD5, md5);
@@ -224,10 +237,11 @@ impl S3Client {
         let Payload { body, size, .. } = body.unwrap_or_default();
         let request = request.body(body).map_err(unreachable)?;
         let response = self.http.stream(request, time_allowed(size)).await.map_err(unreachable)?;
-        match response.status() {
-            status if status.is_success() => Ok(response),
-            status => Err(Cause::refused(status, &text(response).await.unwrap_or_default())),
+        if response.status().is_success() {
+            return Ok(response);
         }
+        let (refusal, body) = response.refusal_and_body().await;
+        Err(Cause::refused(holds::record(account, refusal), &body))
     }
 
     fn error(&self, action: &'static str, url: &S3Url, cause: Cause) -> S3Error {

@@ -1,7 +1,10 @@
-//! Errors of S3-compatible storage. They never include a request's URL, which is signed, or the
-//! text of a response, which may repeat the request.
+//! Errors of S3-compatible storage. They never include a request's URL, which is signed.
 
 use http::StatusCode;
+use quorumscale_util::http_client::Refusal;
+use std::time::Duration;
+
+const DENIED: &str = "AccessDenied";
 
 /// A request to the storage failed.
 #[derive(Debug, thiserror::Error)]
@@ -19,10 +22,13 @@ pub(super) enum Cause {
     Unreachable(String),
     #[error("cannot get role credentials: {0}; attach a role to this machine, or use an access key")]
     Role(String),
-    #[error("{code} (HTTP {}); {}", .status.as_u16(), remedy(*.status, .code))]
-    Refused { status: StatusCode, code: String },
-    #[error("AccessDenied (HTTP 403); allow the access key to put objects there, and check this server's clock")]
-    PutDenied,
+    #[error("{code} (HTTP {}); {}{}", .refusal.status.as_u16(), remedy(.refusal, .code), message(.refusal, .code))]
+    Refused { code: String, refusal: Box<Refusal> },
+    #[error(
+        "{DENIED} (HTTP 403); allow the access key to put objects there, and check this server's clock{}",
+        message(.0, DENIED)
+    )]
+    PutDenied(Box<Refusal>),
     #[error("the response is not valid S3; check that the endpoint is the storage's API and not its web console")]
     NotS3,
     #[error("there are more than {0} backups; delete old ones or use another prefix")]
@@ -34,23 +40,32 @@ pub(super) enum Cause {
 impl Cause {
     pub(super) fn is_transient(&self) -> bool {
         matches!(self, Self::Unreachable(_))
-            || matches!(self, Self::Refused { status, .. } if matches!(status.as_u16(), 408 | 429 | 500..))
+            || matches!(self, Self::Refused { refusal, .. } if matches!(refusal.status.as_u16(), 408 | 429 | 500..))
     }
 
     /// Returns true for the statuses with which services refuse to overwrite an object.
     pub(super) fn may_be_locked(&self) -> bool {
-        matches!(self, Self::Refused { status, .. } if matches!(status.as_u16(), 400 | 403 | 409 | 412))
+        matches!(self, Self::Refused { refusal, .. } if matches!(refusal.status.as_u16(), 400 | 403 | 409 | 412))
+    }
+
+    /// Returns the delay that the storage has asked for, or zero.
+    pub(super) fn retry_after(&self) -> Duration {
+        if let Self::Refused { refusal, .. } = self { refusal.retry_after } else { Duration::ZERO }
     }
 
     /// Extracts the error code from a response.
-    pub(super) fn refused(status: StatusCode, body: &str) -> Self {
-        let code = error_code(body);
-        Self::Refused { status, code: code.or(status.canonical_reason()).unwrap_or("error").to_owned() }
+    pub(super) fn refused(refusal: Refusal, body: &[u8]) -> Self {
+        let body = String::from_utf8_lossy(body);
+        let code = error_code(&body).or(refusal.status.canonical_reason()).unwrap_or("error").to_owned();
+        Self::Refused { code, refusal: refusal.into() }
     }
 
     /// Narrows the remedy for a denied request, for an access key that needs no permission to read or delete.
     pub(super) fn of_write_only_key(self) -> Self {
-        if matches!(&self, Self::Refused { code, .. } if code == "AccessDenied") { Self::PutDenied } else { self }
+        match self {
+            Self::Refused { code, refusal } if code == DENIED => Self::PutDenied(refusal),
+            other => other,
+        }
     }
 }
 
@@ -61,7 +76,7 @@ impl S3Error {
     }
 }
 
-pub(super) fn error_code(xml: &str) -> Option<&str> {
+fn error_code(xml: &str) -> Option<&str> {
     element(xml, "Code").filter(|code| code.len() <= 64 && code.bytes().all(|byte| byte.is_ascii_alphanumeric()))
 }
 
@@ -70,8 +85,18 @@ pub(super) fn element<'x>(xml: &'x str, name: &str) -> Option<&'x str> {
     Some(xml.split_once(&format!("<{name}>"))?.1.split_once(&format!("</{name}>"))?.0.trim())
 }
 
-fn remedy(status: StatusCode, code: &str) -> &'static str {
+/// Returns the storage's own description, if it adds anything to the code.
+fn message(refusal: &Refusal, code: &str) -> String {
+    match refusal.reason.strip_prefix(&format!("{code}: ")).unwrap_or(&refusal.reason) {
+        text if text.is_empty() || text == code => String::new(),
+        text => format!(" (the storage reported: {text})"),
+    }
+}
+
+fn remedy(refusal: &Refusal, code: &str) -> &'static str {
+    let status = refusal.status;
     match code {
+        _ if !refusal.retry_after.is_zero() => "no requests are sent until its Retry-After has passed",
         "NoSuchBucket" => "create the bucket, or correct its name",
         "NoSuchKey" => "check the name of the object",
         "InvalidAccessKeyId" => "check the access key ID",
@@ -96,11 +121,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn shows_only_response_error_code() {
-        let shown = |body: &str| Cause::refused(StatusCode::FORBIDDEN, body).to_string();
+    fn shows_the_code_the_remedy_and_the_message() {
+        let shown = |body: &str| {
+            let head = http::Response::builder().status(403).body(()).unwrap().into_parts().0;
+            Cause::refused(Refusal::of(&head, body.as_bytes()), body.as_bytes()).to_string()
+        };
         let wrong_secret =
             "<Error><Code>SignatureDoesNotMatch</Code><SignatureProvided>abc</SignatureProvided></Error>";
         assert_eq!(shown(wrong_secret), "SignatureDoesNotMatch (HTTP 403); check the secret access key");
-        assert!(shown("<Code>\u{1b}[2J</Code>").starts_with("Forbidden (HTTP 403); allow the access key"));
+        let capped = shown("<Error><Code>AccessDenied</Code><Message>Storage cap exceeded</Message></Error>");
+        assert!(capped.ends_with("clock (the storage reported: Storage cap exceeded)"), "{capped}");
+        let forged = shown("<Code>\u{1b}[2J</Code>");
+        assert!(forged.starts_with("Forbidden (HTTP 403); allow the access key") && !forged.contains('\u{1b}'));
     }
 }

@@ -1,10 +1,10 @@
 //! Gets temporary credentials for the role of a pod, container or instance, from the same sources as Amazon's SDKs.
 
-use super::error::{Cause, element, error_code};
+use super::error::{Cause, element};
 use bytes::Bytes;
 use http::request::Builder;
 use http::{Request, header};
-use quorumscale_util::http_client::{HttpClient, RequestLimits};
+use quorumscale_util::http_client::{HttpClient, Refusal, RequestLimits, holds};
 use rusty_s3::Credentials;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -111,14 +111,13 @@ fn credentials([id, secret, token]: [Option<&str>; 3]) -> Option<Credentials> {
 async fn send(http: &HttpClient, request: Builder, body: &str) -> Result<String, Cause> {
     let request = request.body(Bytes::from(body.to_owned())).map_err(failed)?;
     let host = request.uri().host().unwrap_or_default().to_owned();
-    let response = http.send_with_retries(request).await.map_err(failed)?;
-    match response.status() {
-        status if status.is_success() => Ok(String::from_utf8_lossy(response.body()).trim().into()),
-        status => {
-            let code = error_code(&String::from_utf8_lossy(response.body())).map(|code| format!(" ({code})"));
-            Err(failed(format!("{host} returned {status}{}", code.unwrap_or_default())))
-        }
+    let (url, refused) = (request.uri().clone(), |refusal| failed(format!("{host} returned {refusal}")));
+    holds::check(&url).map_err(refused)?;
+    let (head, body) = http.send_with_retries(request).await.map_err(failed)?.into_parts();
+    if !head.status.is_success() {
+        return Err(refused(holds::record(&url, Refusal::of(&head, &body))));
     }
+    Ok(String::from_utf8_lossy(&body).trim().into())
 }
 
 fn failed(reason: impl ToString) -> Cause {

@@ -16,6 +16,8 @@ use tokio::io::AsyncWriteExt;
 use tokio::sync::watch;
 
 const DOWNLOAD_RETRIES: [Duration; 2] = [Duration::from_secs(2), Duration::from_secs(20)];
+/// If the server asks for a longer delay, the admin gets the error instead of an upgrade that seems to hang.
+const MAX_REQUESTED_DELAY: Duration = Duration::from_secs(120);
 
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(super) enum Stage {
@@ -99,13 +101,15 @@ impl Staging {
 
     async fn download_with_retries(&self, url: &ReleaseUrl, file: &str) -> Result<(), StagingError> {
         for delay in DOWNLOAD_RETRIES {
-            match self.download(url, file).await {
-                Err(StagingError::Download(error @ DownloadError::Request { .. })) => {
-                    tracing::warn!(%error, "failed to download the release, will retry");
-                }
+            let error = match self.download(url, file).await {
+                Err(StagingError::Download(error)) => error,
                 result => return result,
-            }
-            tokio::time::sleep(delay).await;
+            };
+            let Some(requested) = error.retry_after().filter(|requested| *requested <= MAX_REQUESTED_DELAY) else {
+                return Err(error.into());
+            };
+            tracing::warn!(%error, "failed to download the release, will retry");
+            tokio::time::sleep(delay.max(requested)).await;
         }
         self.download(url, file).await
     }

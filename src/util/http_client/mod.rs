@@ -1,7 +1,9 @@
 //! An HTTP and HTTPS client with time and size limits. It does not follow redirects.
 
 mod connection;
+pub mod holds;
 mod proxy;
+mod refusal;
 #[cfg(test)]
 mod tests;
 
@@ -21,6 +23,8 @@ use http::{HeaderValue, Method, Request, Response, StatusCode, Uri, header};
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::{Body, Incoming};
 use proxy::Proxies;
+pub use refusal::Refusal;
+use refusal::RequestSecrets;
 use rustls::pki_types::{InvalidDnsNameError, ServerName};
 use std::io;
 use std::sync::{Arc, OnceLock};
@@ -32,7 +36,12 @@ use tokio_rustls::TlsConnector;
 /// The longest `Retry-After` delay that is honored, so that one wrong header cannot stop a task for days.
 const MAX_RETRY_AFTER: Duration = Duration::from_secs(60 * 60);
 
+/// The limits for reading the reason in a streamed error response, which must not delay the error for long.
+const REASON_LIMITS: RequestLimits = RequestLimits { time: Duration::from_secs(2), body: 64 << 10 };
+
 const RETRY_DELAYS: [Duration; 2] = [Duration::from_millis(250), Duration::from_secs(1)];
+
+const FORM: &str = "application/x-www-form-urlencoded";
 
 /// The server that a URL names.
 struct Origin<'u> {
@@ -116,8 +125,7 @@ pub struct HttpError {
 pub struct HttpResponse {
     pub status: StatusCode,
     pub body: Bytes,
-    /// The delay from `Retry-After`, or zero.
-    pub retry_after: Duration,
+    head: http::response::Parts,
 }
 
 /// A response whose body is read in chunks. Dropping it closes the connection.
@@ -165,7 +173,7 @@ pub enum RequestError {
     #[error("HTTP: {0}")]
     Http(hyper::Error),
     #[error("the server returned {0}")]
-    Status(StatusCode),
+    Status(#[from] Refusal),
     #[error(
         "the server returned {status} with location {:?}: redirects are not followed, so use that URL directly",
         location.as_deref().unwrap_or("(none)")
@@ -219,22 +227,24 @@ impl HttpClient {
         Self { tls, limits, guard: Some(guard), proxies: Proxies::from_env(), is_gated: true, is_tracked: true }
     }
 
-    /// Sends a GET request and returns the response body. Any status other than 200 is an error.
+    /// Sends a GET request and returns the response body. Any status other than 200 is an error, which is
+    /// repeated without a request for as long as its `Retry-After` asks.
     pub async fn get(&self, url: &str) -> Result<Bytes, RequestError> {
         let url: Uri = url.parse().map_err(RequestError::InvalidUrl)?;
-        let response = self.fetch(request(&HttpRequest { url: &url, authorization: None, form: None })?).await?;
-        match response.status() {
-            StatusCode::OK => Ok(response.into_body()),
-            status => Err(RequestError::Status(status)),
+        holds::check(&url)?;
+        let request = request(&HttpRequest { url: &url, authorization: None, form: None })?;
+        let (head, body) = self.fetch(request).await?.into_parts();
+        match head.status {
+            StatusCode::OK => Ok(body),
+            _ => Err(holds::record(&url, Refusal::of(&head, &body)).into()),
         }
     }
 
     /// Sends a request and returns the response. Only a redirect status is treated as an error.
     pub async fn ask(&self, options: HttpRequest<'_>) -> Result<HttpResponse, HttpError> {
         let request = request(&options).map_err(|reason| HttpError::at(options.url, reason))?;
-        let response = self.send(request).await?;
-        let retry_after = retry_after(response.headers());
-        Ok(HttpResponse { status: response.status(), body: response.into_body(), retry_after })
+        let (head, body) = self.send(request).await?.into_parts();
+        Ok(HttpResponse { status: head.status, body, head })
     }
 
     /// Sends an arbitrary request with an absolute URL. Treats statuses like [`HttpClient::ask`].
@@ -299,7 +309,12 @@ impl HttpClient {
         if request.body().is_empty() && [Method::POST, Method::PUT, Method::PATCH].contains(request.method()) {
             request.headers_mut().insert(header::CONTENT_LENGTH, 0.into());
         }
-        let StreamingResponse { response, _connection, .. } = self.open(request.map(Full::new)).await?;
+        let is_form = request.headers().get(header::CONTENT_TYPE).is_some_and(|kind| kind == FORM);
+        let form = is_form.then(|| request.body().clone());
+        let StreamingResponse { mut response, _connection, .. } = self.open(request.map(Full::new)).await?;
+        if let Some(form) = form {
+            response.extensions_mut().get_or_insert_default::<RequestSecrets>().add_form(&form);
+        }
         let (status, limit) = (response.status(), self.limits.body);
         if status.is_redirection() {
             let location = response.headers().get(header::LOCATION).and_then(|value| value.to_str().ok());
@@ -324,6 +339,7 @@ impl HttpClient {
         let (route, attempt) = self.connect(&url).await?;
         let is_forwarded = matches!(route, Route::Proxy(..));
         let mut request = to_origin(request)?;
+        let secrets = RequestSecrets::of(&request);
         let stream = match route {
             Route::Server(stream) => stream,
             Route::Proxy(stream, authorization) => {
@@ -331,7 +347,8 @@ impl HttpClient {
                 stream
             }
         };
-        let (response, connection) = exchange(stream, request).await.map_err(RequestError::Http)?;
+        let (mut response, connection) = exchange(stream, request).await.map_err(RequestError::Http)?;
+        response.extensions_mut().insert(secrets);
         let is_proxy_error = is_forwarded && matches!(response.status().as_u16(), 407 | 502..=504);
         if !is_proxy_error {
             attempt.finish();
@@ -406,6 +423,13 @@ impl<'u> Origin<'u> {
     }
 }
 
+impl HttpResponse {
+    /// Returns the reason for an error status.
+    pub fn refusal(&self) -> Refusal {
+        Refusal::of(&self.head, &self.body)
+    }
+}
+
 impl StreamingResponse {
     pub fn status(&self) -> StatusCode {
         self.response.status()
@@ -416,9 +440,20 @@ impl StreamingResponse {
         self.response.headers().get(header::LOCATION).filter(|_| self.status().is_redirection())?.to_str().ok()
     }
 
-    /// Returns how long the server asks clients to wait, which is zero if it doesn't say.
-    pub fn retry_after(&self) -> Duration {
-        retry_after(self.response.headers())
+    /// Reads the reason for an error status.
+    pub async fn refusal(self) -> Refusal {
+        self.refusal_and_body().await.0
+    }
+
+    /// Like [`Self::refusal`], and also returns the body, which is empty if it is large or slow.
+    pub fn refusal_and_body(self) -> BoxFuture<'static, (Refusal, Bytes)> {
+        Box::pin(async move {
+            let Self { response, _connection, .. } = self;
+            let (head, body) = response.into_parts();
+            let read = timeout(REASON_LIMITS.time, Limited::new(body, REASON_LIMITS.body).collect()).await;
+            let body = read.ok().and_then(Result::ok).map(|body| body.to_bytes()).unwrap_or_default();
+            (Refusal::of(&head, &body), body)
+        })
     }
 
     /// Returns the next chunk of the body, or `None` at the end.
@@ -485,7 +520,7 @@ fn request(options: &HttpRequest<'_>) -> Result<Request<Bytes>, RequestError> {
         request = request.header(header::AUTHORIZATION, value);
     }
     if options.form.is_some() {
-        request = request.header(header::CONTENT_TYPE, "application/x-www-form-urlencoded");
+        request = request.header(header::CONTENT_TYPE, FORM);
     }
     let body = Bytes::copy_from_slice(options.form.unwrap_or_default().as_bytes());
     request.body(body).map_err(RequestError::InvalidRequest)

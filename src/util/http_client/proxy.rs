@@ -151,7 +151,7 @@ impl Proxy {
             return Err(RequestError::ProxyCredentials(response.status()));
         }
         if !response.status().is_success() {
-            return Err(RequestError::Status(response.status()));
+            return Err(RequestError::Status(response.status().into()));
         }
         Ok(Box::new(TokioIo::new(hyper::upgrade::on(response).await.map_err(RequestError::Http)?)))
     }

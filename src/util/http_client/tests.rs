@@ -104,7 +104,43 @@ async fn retry_after_is_a_bounded_delay_or_date() {
         let request = Request::get("http://hooks.test/").body(Full::default()).unwrap();
         let head = format!("429 Busy\r\ndate: Mon, 01 Jan 2001 00:00:00 GMT\r\nretry-after: {value}");
         let (response, _) = tokio::join!(client.stream(request, LIMITS.time), answer_next(&server, &head));
-        assert_eq!(response.unwrap().retry_after().as_secs(), seconds, "{value}");
+        assert_eq!(response.unwrap().refusal().await.retry_after.as_secs(), seconds, "{value}");
+    }
+}
+
+#[tokio::test]
+async fn refusals_have_the_reason_but_no_secret_of_the_request() {
+    let (client, server) = proxied(TrustStore::default()).await;
+    let url = Uri::from_static("http://id:pass%2Fword@hooks.test/in/my-private-hook?k=abc123");
+    for (challenge, body, expected) in [
+        ("Basic", "Cannot POST /in/my-private-hook", " (Cannot POST *)"),
+        ("Basic", "my-private-hook abc123 pass/word aWQ6cGFzcy93b3Jk", " (* * * *)"),
+        ("Basic", "the code 'one time' is not for the scope email", " (the code '*' is not for the scope email)"),
+        ("Bearer realm=\"a\", error=\"insufficient_scope\"", "", " (error=\"insufficient_scope\")"),
+        ("Basic", "<title>403 Forbidden</title>", ""),
+    ] {
+        let request = HttpRequest { url: &url, authorization: None, form: Some("code=one+time&scope=email") };
+        let response =
+            format!("403 No\r\nwww-authenticate: {challenge}\r\ncontent-length: {}\r\n\r\n{body}", body.len());
+        let (response, _open) = tokio::join!(client.ask(request), async {
+            let mut stream = server.accept().await.unwrap().0;
+            answer(&mut stream, &response).await;
+            stream
+        });
+        let expected = format!("403 Forbidden{}", expected.replace('*', crate::redact::REDACTED));
+        assert_eq!(response.unwrap().refusal().to_string(), expected);
+    }
+}
+
+#[tokio::test]
+async fn get_sends_no_request_while_the_server_asks_to_wait() {
+    let (client, server) = proxied(TrustStore::default()).await;
+    let response = "503 Busy\r\nretry-after: 1800\r\ncontent-length: 6\r\n\r\nbackup";
+    let (first, _) = tokio::join!(client.get("http://maps.test/held"), answer_next(&server, response));
+    drop(server);
+    for result in [first, client.get("http://maps.test/held").await] {
+        let expected = "the server returned 503 Service Unavailable with Retry-After (backup)";
+        assert_eq!(result.unwrap_err().to_string(), expected);
     }
 }
 

@@ -200,7 +200,7 @@ async fn failed_source_keeps_last_valid_regions() {
     assert_eq!(regions(&map.borrow()), [2, 910], "the file should be reloaded and the URL's regions kept");
     let failed = loader.load().await.failed;
     assert!(failed[0].to_string().contains(&server.url), "{}", failed[0]);
-    assert!(failed[0].to_string().contains("500"), "{}", failed[0]);
+    assert!(failed[0].to_string().contains("500 Internal Server Error (broken)"), "{}", failed[0]);
 
     server.set(StatusCode::OK, "{ not JSON");
     assert!(!load_and_publish(&mut loader, &publish).await);

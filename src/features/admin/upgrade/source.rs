@@ -29,6 +29,17 @@ pub enum DownloadError {
     TooLarge { file: String, limit: u64 },
 }
 
+impl DownloadError {
+    /// Returns the delay that the server has asked for, which can be zero, or `None` if a retry would not help.
+    pub fn retry_after(&self) -> Option<Duration> {
+        match self {
+            Self::Request { source: RequestError::Status(refusal), .. } => Some(refusal.retry_after),
+            Self::Request { .. } => Some(Duration::ZERO),
+            _ => None,
+        }
+    }
+}
+
 /// The URL of a directory with the files of a release.
 pub struct ReleaseUrl {
     outbound: Outbound,
@@ -67,7 +78,7 @@ impl ReleaseUrl {
                 (StatusCode::OK, _) => return Ok(Download { response, file: file.into(), received: 0, limit }),
                 (StatusCode::NOT_FOUND, _) => return Err(DownloadError::Missing(file.into())),
                 (_, Some(next)) => url = self.outbound.check_url(&next)?,
-                (status, None) => return Err(failed(file, RequestError::Status(status))),
+                (_, None) => return Err(failed(file, response.refusal().await.into())),
             }
         }
         Err(DownloadError::Redirects(file.into()))

@@ -11,8 +11,8 @@
 //! add a second cryptography library.
 //!
 //! Any replica can handle any step of a login. The login's context is carried in the `state` parameter, encrypted with
-//! a key derived from the cluster secret. If provider discovery fails, a replica retries at least every ten seconds and
-//! shows instructions for manual registration in the meantime. Registered nodes keep working while the provider is
+//! a key derived from the cluster secret. If provider discovery fails, a replica retries, every ten seconds while
+//! someone wants to log in, and shows instructions for manual registration in the meantime. Registered nodes keep working while the provider is
 //! down.
 //!
 //! The server checks the following:
@@ -46,6 +46,7 @@ use self::test_login::Tester;
 use super::access_rules::{self, AccessDenied};
 use super::claims::Claims;
 use super::error::{LoginError, LoginFailure};
+use super::grant_error::GrantError;
 use super::provider::{Exchange, ProviderError};
 use super::seal::{LoginAttempt, StateSealer};
 use super::{DiscoveredProvider, Oidc, excerpt, user_access};
@@ -119,6 +120,7 @@ pub struct CallbackParams<'a> {
     pub issuer: Option<&'a str>,
     /// The provider's `error` parameter, if it rejected the login.
     pub error: Option<&'a str>,
+    pub error_description: Option<&'a str>,
     pub cookies: &'a Cookies,
     pub ip: IpAddr,
 }
@@ -309,7 +311,9 @@ impl Oidc {
 
     /// Returns a callback's authorization code, subject to the rate limit.
     fn code_of<'a>(&self, params: &CallbackParams<'a>) -> Result<&'a str, LoginError> {
-        if let Some(reason) = params.error {
+        if let Some(code) = params.error {
+            let description = params.error_description.filter(|text| !text.trim().is_empty());
+            let reason = description.map_or_else(|| code.to_owned(), |text| format!("{code}: {text}"));
             return Err(LoginError::Denied(excerpt(reason)));
         }
         let code = params.code.filter(|code| !code.is_empty()).ok_or(LoginError::MissingParameters)?;
@@ -374,13 +378,12 @@ impl Oidc {
             let cause = Some(error.for_admin());
             let error = match error {
                 _ if error.may_be_about_scope() && offline.is_requested() => LoginError::ScopeRefused,
-                ProviderError::Unreachable(_)
-                | ProviderError::NotFound
-                | ProviderError::BadResponse { .. }
-                | ProviderError::RateLimited { .. } => LoginError::ProviderUnavailable,
-                ProviderError::Refused(_) | ProviderError::Token(_) | ProviderError::Claims(_) => {
-                    LoginError::NotVerified
+                _ if error.is_transient() => LoginError::ProviderUnavailable,
+                ProviderError::Status { endpoint, .. } => LoginError::ProviderRefused(endpoint),
+                ProviderError::Refused(GrantError::Rejected(_)) if !error.is_invalid_grant() => {
+                    LoginError::ProviderRefused("token")
                 }
+                _ => LoginError::NotVerified,
             };
             LoginFailure { error, cause }
         };

@@ -105,6 +105,8 @@ async fn cached_keys_bridge_an_outage() {
     assert!(matches!(issuer.verify(&token).await, Err(VerifyError::Fetch(_))));
     issuer.health = Health::Up;
     issuer.wait(POLICY.retry_delay);
+    assert!(issuer.verify(&token).await.is_err(), "the delay should double after the second failure");
+    issuer.wait(POLICY.retry_delay);
     issuer.verify(&token).await.unwrap();
 }
 

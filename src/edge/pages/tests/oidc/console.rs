@@ -134,3 +134,33 @@ async fn failed_test_login_shows_its_cause_only_to_admins() {
         assert_eq!(page.text.contains("as an admin"), !is_admin, "{}", page.text);
     }
 }
+
+#[tokio::test]
+async fn test_login_quotes_userinfo_without_the_token() {
+    let (world, mut browser) = (World::new().await, Browser::default());
+    sign_in_at(&world, &mut browser, "/console/login", world.fake.person("admin")).await;
+    world.fake.says_nothing_of_users(403);
+    let redirect = browser.get(world.site(1), "/console/login/test").await;
+    let query = world.fake.login(redirect.location(), world.account("carol", &json!({ "email": null })));
+    let page = browser.callback(world.site(2), &query).await;
+    assert!(page.text.contains("403 Forbidden (No consent for Bearer (redacted))"), "{}", page.text);
+}
+
+#[tokio::test]
+async fn every_login_shows_the_description_of_a_refusal() {
+    let fake = Fake::start(0).await;
+    fake.offer_offline_access();
+    let offline = |rules| config::Oidc { refresh_interval: Some(Duration::from_secs(3600)), ..rules };
+    let offline = World::with_provider(fake, offline, Limits::default()).await;
+    offline.wait_for_discovery().await;
+    for (world, code) in [(World::new().await, "invalid_client"), (offline, "access_denied")] {
+        let register = format!("/register/{}", world.start_login("laptop", &[]).await);
+        for start in [register.as_str(), "/console/login", "/console/login/test"] {
+            let mut browser = Browser::default();
+            let query = world.fake.login(browser.get(world.site(1), start).await.location(), json!({}));
+            let query = format!("{query}&error={code}&error_description=AADSTS650053%3A%0A%3Cscope%3E");
+            let page = browser.callback(world.site(2), &query).await;
+            assert!(page.text.contains(&format!("{code}: AADSTS650053: &lt;scope&gt;")), "{start}: {}", page.text);
+        }
+    }
+}

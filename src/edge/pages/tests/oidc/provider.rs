@@ -63,6 +63,18 @@ async fn outage_falls_back_to_manual_approval() {
 }
 
 #[tokio::test]
+async fn discovery_waits_as_asked_and_reports_the_reason() {
+    let fake = Fake::start(0).await;
+    fake.throttle(true);
+    let provider = Provider::new(&fake.issuer);
+    _ = tokio::time::timeout(Duration::from_secs(2), provider.follow()).await;
+    let failure = provider.discovery_failure().unwrap();
+    assert!(failure.contains("429 Too Many Requests with Retry-After (Quota exceeded)"), "{failure}");
+    assert!(Provider::new(&fake.issuer).find_within(Duration::from_secs(30)).await.is_err());
+    assert_eq!(fake.throttle(false), 1);
+}
+
+#[tokio::test]
 async fn startup_errors_name_the_cause() {
     let mut rules = rules("http://127.0.0.1:1");
     rules.client_secret = ClientSecret::File("/nonexistent/secret".into());

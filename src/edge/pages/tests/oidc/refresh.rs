@@ -515,12 +515,34 @@ async fn repaired_provider_needs_no_login() {
 #[tokio::test]
 async fn refusal_with_another_code_starts_grace_period() {
     let world = World::refreshing(|rules| rules).await;
-    for error in ["invalid_request", "access_denied", "interaction_required", "Refresh token is invalid or expired"] {
+    for error in [
+        "invalid_request",
+        "access_denied",
+        "interaction_required",
+        "Refresh token is invalid or expired",
+        "The user is not assigned to the client",
+    ] {
         let mut leader = world.lead(&["ann"]).await;
         world.fake.revoke("ann");
         world.fake.set_refresh_error(error);
         world.next_hour(&mut leader, &["ann"]).await;
         assert_eq!(world.status("ann"), InGrace, "{error}");
+    }
+}
+
+#[tokio::test]
+async fn unknown_error_that_needs_no_user_is_retried_and_then_reported() {
+    let world = World::refreshing(|rules| rules).await;
+    for error in ["Invalid client secret", "App is suspended"] {
+        let mut leader = world.lead(&["ann"]).await;
+        world.fake.refuse_client(Some(error));
+        world.next_hour(&mut leader, &["ann"]).await;
+        world.age(&["ann"], 23 * HOUR).await;
+        world.next_hour(&mut leader, &["ann"]).await;
+        assert!(world.status("ann") == Active && world.warnings().contains(error), "{}", world.warnings());
+        world.fake.refuse_client(None);
+        leader.run_round().await;
+        assert_eq!(world.warnings(), "");
     }
 }
 

@@ -83,7 +83,8 @@ async fn userinfo_failure_creates_no_partial_user() {
     for (status, profile) in [(500, world.fake.person("carol")), (429, nameless.clone()), (403, nameless.clone())] {
         world.fake.says_nothing_of_users(status);
         let page = world.callback_with(profile, |token| token).await;
-        assert!(page.status == 503 && page.text.contains("try again"), "{status}: {}", page.text);
+        let expected = if status == 403 { (403, "UserInfo request") } else { (503, "try again") };
+        assert!(page.status == expected.0 && page.text.contains(expected.1), "{status}: {}", page.text);
         assert_eq!(world.cluster.view().users().count(), 0);
     }
     // The provider always denies userinfo requests, but the ID token has the required claims.
