@@ -3,6 +3,7 @@
 mod oauth;
 mod transport;
 
+use data_encoding::BASE64;
 use lettre::message::Mailbox;
 use lettre::message::header::ContentType;
 use lettre::transport::smtp::authentication::Mechanism;
@@ -14,6 +15,7 @@ pub use oauth::OauthClient;
 use quorumscale_limits::workers::Workers;
 use quorumscale_util::outbound::Outbound;
 use quorumscale_util::outbound::failures::{Attempt, Protocol};
+use quorumscale_util::reason;
 use quorumscale_util::sensitive::Sensitive;
 use quorumscale_util::time::Time;
 use std::time::Duration;
@@ -23,9 +25,8 @@ use transport::Transport;
 /// Microsoft 365 allows three connections. The default tailnet's queue uses one, and hosted tailnets share two.
 static CONNECTIONS: Workers = Workers::new("emails", 2, 256);
 const QUIT_TIMEOUT: Duration = Duration::from_secs(1);
-const MAX_REASON: usize = 300;
-/// The refusals of Gmail and Microsoft 365 for a sender that has reached its daily limit, or may not use its address.
-const SENDER_FAULTS: [&str; 4] = ["5.4.5 ", "QuotaExceeded", "SendAsDenied", "5.7.60 "];
+/// The enhanced status codes for a recipient's address that does not exist (RFC 3463 and RFC 7505).
+const BAD_RECIPIENT: [&str; 5] = ["5.1.1", "5.1.2", "5.1.3", "5.1.6", "5.1.10"];
 
 type Failure = Box<dyn std::error::Error + Send + Sync>;
 
@@ -56,12 +57,22 @@ pub struct Letter<'a> {
 }
 
 #[derive(Debug, thiserror::Error)]
-#[error("cannot send email through {host}: {reason}. Check the {}smtp settings", if *.is_final { "address and the " } else { "" })]
+#[error("cannot send email through {host}: {reason}. Check the {}smtp settings", if *.fault == Fault::Server { "" } else { "address and the " })]
 pub struct MailError {
     host: String,
     reason: String,
-    /// Whether the server has refused the message itself, so that a retry would not help.
-    pub is_final: bool,
+    pub fault: Fault,
+}
+
+/// The cause of a failure, as far as the protocol shows it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Fault {
+    /// The connection or the login failed, as it would for any message.
+    Server,
+    /// The server refused the message. Servers use permanent codes for quotas and permissions too, so a retry may help.
+    Unknown,
+    /// The message can never be delivered.
+    Message,
 }
 
 pub fn is_address(text: &str) -> bool {
@@ -70,24 +81,27 @@ pub fn is_address(text: &str) -> bool {
 
 impl Mailer {
     pub async fn send(&self, letter: Letter<'_>, time_limit: Duration) -> Result<(), MailError> {
-        let failed = |reason: &dyn std::fmt::Display, is_final| {
-            let reason = reason.to_string().replace(char::is_control, " ").chars().take(MAX_REASON).collect();
-            MailError { host: self.host.clone(), reason, is_final }
+        let failed = |error: &dyn std::fmt::Display, fault| MailError {
+            host: self.host.clone(),
+            reason: reason::quote(error, &[]),
+            fault,
         };
-        let from = mailbox(&self.from).ok_or_else(|| failed(&"smtp.from is not an email address", false))?;
-        let (name, message) = (self.own_name(&from), compose(from, letter).map_err(|error| failed(&error, true))?);
+        let from = mailbox(&self.from).ok_or_else(|| failed(&"smtp.from is not an email address", Fault::Server))?;
+        let name = self.own_name(&from);
+        let message = compose(from, letter).map_err(|error| failed(&error, Fault::Message))?;
         let exchange = async {
-            let permit = CONNECTIONS.enter().await.map_err(|error| failed(&error, false))?;
-            let (mut session, attempt) = self.connect(&name).await.map_err(|error| failed(&error, false))?;
+            let permit = CONNECTIONS.enter().await.map_err(|error| failed(&error, Fault::Server))?;
+            let (mut session, attempt) = self.connect(&name).await.map_err(|error| failed(&error, Fault::Server))?;
             if let Err(error) = self.log_in(&mut session).await {
                 attempt.finish();
-                return Err(failed(&error, false));
+                return Err(failed(&error, Fault::Server));
             }
             let sent = session.send(message.envelope(), &message.formatted()).await;
             attempt.finish();
-            sent.map(|_| (permit, session)).map_err(|error| failed(&error, is_final(&error)))
+            sent.map(|_| (permit, session)).map_err(|error| failed(&error, fault_of(&error)))
         };
-        let (_permit, mut session) = timeout(time_limit, exchange).await.map_err(|_| failed(&"timed out", false))??;
+        let sent = timeout(time_limit, exchange).await.map_err(|_| failed(&"timed out", Fault::Server))?;
+        let (_permit, mut session) = sent?;
         _ = timeout(QUIT_TIMEOUT, session.quit()).await;
         Ok(())
     }
@@ -130,8 +144,15 @@ impl Mailer {
             None if self.username.is_empty() => return Ok(()),
             None => (&[Mechanism::Plain, Mechanism::Login], self.password.clone()),
         };
-        session.auth(mechanisms, &(self.username.as_str(), secret.as_str()).into()).await?;
-        Ok(())
+        let Err(error) = session.auth(mechanisms, &(self.username.as_str(), secret.as_str()).into()).await else {
+            return Ok(());
+        };
+        // A server may repeat the command that it refuses.
+        let (user, secret) = (&self.username, secret.as_str());
+        let sent =
+            [secret.into(), format!("\0{user}\0{secret}"), format!("user={user}\x01auth=Bearer {secret}\x01\x01")];
+        let [login, plain, xoauth2] = sent.map(|text| Sensitive::new(BASE64.encode(Sensitive::new(text).as_bytes())));
+        Err(reason::quote(error, &[secret, &login, &plain, &xoauth2]).into())
     }
 }
 
@@ -143,12 +164,10 @@ fn mailbox(text: &str) -> Option<Mailbox> {
     })
 }
 
-/// Returns false for refusals that end with time or with other settings. 530 asks for a login or for TLS.
-fn is_final(error: &lettre::transport::smtp::Error) -> bool {
-    error.is_client()
-        || error.is_permanent()
-            && error.status().map(u16::from) != Some(530)
-            && !SENDER_FAULTS.iter().any(|text| error.to_string().contains(text))
+fn fault_of(error: &lettre::transport::smtp::Error) -> Fault {
+    let text = std::error::Error::source(error).map(ToString::to_string).unwrap_or_default();
+    let is_bad_recipient = text.split_whitespace().next().is_some_and(|code| BAD_RECIPIENT.contains(&code));
+    if error.is_client() || error.is_permanent() && is_bad_recipient { Fault::Message } else { Fault::Unknown }
 }
 
 fn compose(from: Mailbox, Letter { id, to, subject, text }: Letter) -> Result<Message, Failure> {
@@ -163,6 +182,60 @@ fn compose(from: Mailbox, Letter { id, to, subject, text }: Letter) -> Result<Me
 
 #[cfg(test)]
 mod tests {
+    use super::*;
+    use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
+
+    /// Sends a message through a server that refuses one command. `*` in the refusal stands for the command's line.
+    async fn refused(command: &str, refusal: &str) -> MailError {
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let mailer = Mailer {
+            host: "127.0.0.1".into(),
+            port: Some(listener.local_addr().unwrap().port()),
+            security: Security::None,
+            username: "vpn".into(),
+            password: Sensitive::new("hunter2".into()),
+            oauth: None,
+            from: "vpn@example.com".into(),
+            server_url: String::new(),
+        };
+        let letter = Letter { id: "1", to: "ann@example.com", subject: "", text: "" };
+        let (sent, ()) = tokio::join!(mailer.send(letter, Duration::from_secs(20)), async {
+            let (reader, mut writer) = listener.accept().await.unwrap().0.into_split();
+            let mut lines = BufReader::new(reader).lines();
+            writer.write_all(b"220 ready\r\n").await.unwrap();
+            while let Ok(Some(line)) = lines.next_line().await {
+                let reply = match &line[..4] {
+                    name if name == command => refusal.replace('*', &line),
+                    "EHLO" => "250-ready\r\n250 AUTH PLAIN".into(),
+                    _ => "250 ok".into(),
+                };
+                _ = writer.write_all(format!("{reply}\r\n").as_bytes()).await;
+            }
+        });
+        sent.unwrap_err()
+    }
+
+    #[tokio::test]
+    async fn only_a_bad_address_is_final() {
+        for (command, refusal, expected) in [
+            ("RCPT", "550 5.1.1 No such user", Fault::Message),
+            ("RCPT", "450 4.1.1 Not verified yet", Fault::Unknown),
+            ("RCPT", "554 5.7.1 Relay access denied", Fault::Unknown),
+            ("MAIL", "550 5.4.5 Daily sending limit exceeded", Fault::Unknown),
+            ("DATA", "554 Your plan has no credits left", Fault::Unknown),
+            ("AUTH", "535 5.7.8 Basic authentication is disabled", Fault::Server),
+        ] {
+            let error = refused(command, refusal).await;
+            assert!(error.fault == expected && error.to_string().contains(&refusal[4..]), "{error:?}");
+        }
+    }
+
+    #[tokio::test]
+    async fn refused_login_hides_the_password() {
+        let error = refused("AUTH", "500 Cannot parse * with hunter2").await.to_string();
+        assert!(error.contains("Cannot parse AUTH PLAIN (redacted) with (redacted)"), "{error}");
+    }
+
     #[test]
     fn sender_name_needs_no_quotes() {
         assert_eq!(super::mailbox("Acme, Inc. <vpn@example.com>").unwrap().name.as_deref(), Some("Acme, Inc."));

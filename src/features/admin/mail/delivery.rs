@@ -1,17 +1,40 @@
 //! Sends queued email from the leader, one message at a time. A new leader repeats at most the one that was in flight.
 
 use crate::Options;
-use quorumscale_accounts::mail::Letter;
+use quorumscale_accounts::mail::{Fault, Letter};
 use quorumscale_cluster::Concern;
 use quorumscale_state::Command;
 use quorumscale_state::outbox::{self, Delivery, Message, OutboxEdit};
+use quorumscale_util::backoff::Backoff;
 use std::time::Duration;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 const WRITE_RETRY: Duration = Duration::from_secs(1);
 /// The number of failed attempts after which the status reports a problem.
 const REPORT_AFTER: u32 = 3;
+/// The first and the longest pause between connections to a mail server that fails.
+const OUTAGE_DELAY: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(60));
+
+/// A failure that any message would have. Each message has its own delay, so without this, a long queue would send a
+/// wrong password often enough to lock the account.
+#[derive(Default)]
+struct Outage {
+    failures: u32,
+    /// The error, and the time until which messages get it without a connection.
+    last: Option<(String, Instant)>,
+}
+
+impl Outage {
+    fn error(&self) -> Option<&String> {
+        self.last.as_ref().filter(|(_, end)| Instant::now() < *end).map(|(error, _)| error)
+    }
+
+    fn extend(&mut self, error: String) {
+        let delay = Backoff::new(OUTAGE_DELAY.0, OUTAGE_DELAY.1).after(self.failures).delay();
+        *self = Self { failures: self.failures.saturating_add(1), last: Some((error, Instant::now() + delay)) };
+    }
+}
 
 /// Runs until the future is dropped.
 pub async fn run(options: Options) {
@@ -19,7 +42,7 @@ pub async fn run(options: Options) {
     cluster.until_production().await;
     let (mut applied, mut leadership) = (cluster.applied(), cluster.leadership());
     let (mut version, mut reported) = (cluster.view().settings_version(), cluster.reported(Concern::Mail));
-    let mut last_failure = None;
+    let (mut last_failure, mut outage) = (None, Outage::default());
     loop {
         let (is_leader, now) = (*leadership.borrow_and_update(), cluster.now());
         let next = outbox::waiting(&cluster.view()).next().filter(|_| is_leader).cloned();
@@ -29,10 +52,13 @@ pub async fn run(options: Options) {
             reported = problem;
         }
         let has_new_settings = std::mem::replace(&mut version, cluster.view().settings_version()) != version;
+        if has_new_settings {
+            outage = Outage::default();
+        }
         match next {
             Some(_) if has_new_settings => write(&options, OutboxEdit::RetryNow).await,
             Some(email) if email.time <= now => {
-                last_failure = match deliver_next(&options).await {
+                last_failure = match deliver_next(&options, &mut outage).await {
                     Some(Delivery::Retrying(error)) => Some((last_failure.map_or(1, |(count, _)| count + 1), error)),
                     _ => None,
                 }
@@ -56,7 +82,7 @@ fn problem(view: &quorumscale_state::State, last_failure: Option<&(u32, String)>
     Some(format!("{error}. \"quorumscale users emails\" lists the messages"))
 }
 
-async fn deliver_next(options: &Options) -> Option<Delivery> {
+async fn deliver_next(options: &Options, outage: &mut Outage) -> Option<Delivery> {
     // A leader that was cut off would send messages that its successor sends too.
     let Ok(view) = options.cluster.linearizable().await else {
         sleep(WRITE_RETRY).await;
@@ -64,14 +90,17 @@ async fn deliver_next(options: &Options) -> Option<Delivery> {
     };
     let message = outbox::waiting(&view).next().filter(|_| options.cluster.is_leader())?.message.clone();
     drop(view);
-    let delivery = attempt(options, &message, TIMEOUT).await;
+    let delivery = attempt(options, &message, outage).await;
     write(options, OutboxEdit::Record { key: message.key(), id: message.id, delivery: delivery.clone() }).await;
     Some(delivery)
 }
 
-pub(super) async fn attempt(options: &Options, message: &Message, time_limit: Duration) -> Delivery {
+async fn attempt(options: &Options, message: &Message, outage: &mut Outage) -> Delivery {
     if !message.is_current(&options.cluster.view(), options.cluster.now()) {
         return Delivery::Canceled;
+    }
+    if let Some(error) = outage.error() {
+        return Delivery::Retrying(error.clone());
     }
     let Some(mailer) = super::mailer(options) else {
         return Delivery::Retrying("smtp.host is not set on the leader".into());
@@ -80,10 +109,14 @@ pub(super) async fn attempt(options: &Options, message: &Message, time_limit: Du
     let Some(text) = options.cluster.unseal(super::PURPOSE, text) else {
         return Delivery::Retrying("cannot decrypt the message".into());
     };
-    let sent = mailer.send(Letter { id, to, subject, text: &String::from_utf8_lossy(&text) }, time_limit).await;
+    let sent = mailer.send(Letter { id, to, subject, text: &String::from_utf8_lossy(&text) }, TIMEOUT).await;
+    match &sent {
+        Err(error) if error.fault == Fault::Server => outage.extend(error.to_string()),
+        _ => *outage = Outage::default(),
+    }
     match sent.inspect_err(|error| tracing::warn!(to, "{error}")) {
         Ok(()) => Delivery::Sent,
-        Err(error) if error.is_final => Delivery::Failed(error.to_string()),
+        Err(error) if error.fault == Fault::Message => Delivery::Failed(error.to_string()),
         Err(error) => Delivery::Retrying(error.to_string()),
     }
 }
