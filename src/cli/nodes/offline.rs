@@ -53,7 +53,9 @@ pub(super) struct Wake {
 
 pub(super) async fn wake(context: &mut Context<'_>, Wake { node, mac, via }: Wake) -> Result<(), Error> {
     let route = V1::wakeNode.at([&node.id(context).await?]);
-    let sent: WakeResult = context.client()?.send("waking the node", route, &WakeRequest { mac, via }).await?;
+    // The server may have to try several senders.
+    let client = context.client()?.with_min_timeout(std::time::Duration::from_secs(30));
+    let sent: WakeResult = client.send("waking the node", route, &WakeRequest { mac, via }).await?;
     let text = format!(
         "Sent through {}. If the node stays offline, enable Wake-on-LAN in its firmware.",
         sent.senders.join(", ")

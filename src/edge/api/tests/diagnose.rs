@@ -209,3 +209,34 @@ async fn member_wakes_their_own_node_only_through_their_own() {
         assert_eq!(response.status, status, "{via}: {}", response.text);
     }
 }
+
+#[tokio::test]
+async fn wake_tries_further_nodes_until_enough_have_sent() {
+    let world = World::new();
+    let owner = Owner::User(world.user("alice").await);
+    for number in 1..=9_u8 {
+        let node = world.join(&format!("pc{number}"), owner.clone()).await;
+        world.come_online(node, &[]).await;
+        let addr = ([192, 168, 1, number], 41641).into();
+        let update = quorumscale_state::NodeUpdate {
+            node,
+            node_key: world.cluster.view().node(node).unwrap().node_key,
+            cap_ver: quorumscale_tailcfg::CapVer::MIN,
+            disco_key: None,
+            endpoints: Some(vec![quorumscale_state::Endpoint { addr, kind: Default::default() }]),
+            hostinfo: None,
+        };
+        world.cluster.write(Command::Report(vec![quorumscale_state::ClientReport::Update(update)])).await.unwrap();
+    }
+    let wake = async |first_able| {
+        world.cluster.set_c2n_handler(move |node, _, _| {
+            let sent = (node.0 >= first_able).then(|| json!({"SentTo": ["eth0"]}).to_string().into());
+            Box::pin(std::future::ready(sent.ok_or(C2nError::Unsupported)))
+        });
+        world.call("POST", "/node/1/wake", json!({"mac": "00:00:5e:00:53:01"})).await.text
+    };
+    assert_eq!(wake(9).await, json!({"senders": ["pc9"]}).to_string());
+    assert_eq!(wake(4).await, json!({"senders": ["pc4", "pc5", "pc6"]}).to_string());
+    let failure = wake(10).await;
+    assert!(failure.contains("pc6: the node's client does not support") && failure.contains("and 3 more"), "{failure}");
+}

@@ -11,11 +11,14 @@ use quorumscale_util::outbound::is_private;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// Clients don't report their netmasks, so the closest few all send.
 const MAX_SENDERS: usize = 3;
 const TIME_LIMIT: Duration = Duration::from_secs(3);
+/// How long further nodes are tried while none has sent the packet.
+const SEARCH_TIME: Duration = Duration::from_secs(15);
+const MAX_ERRORS_SHOWN: usize = 5;
 
 #[derive(Default, Deserialize, JsonSchema, Serialize)]
 #[serde(default)]
@@ -77,17 +80,40 @@ pub async fn wake(
         }));
     }
     edit_feature(options, ctx, "waking the node", Command::Wake(Wake { node: id, address })).await?;
-    let requests: Vec<_> =
-        senders.iter().take(MAX_SENDERS).map(|(_, sender)| send(options, sender, &addresses)).collect();
-    let results = futures::future::join_all(requests).await;
-    let sent = senders.iter().zip(&results).filter(|(_, result)| result.is_ok());
-    match (Vec::from_iter(sent.map(|((_, sender), _)| sender.given_name.clone())), &results[0]) {
-        (names, Err(error)) if names.is_empty() => Err(OperationError::new(
-            ErrorKind::UpstreamFailed,
-            format!("{} could not send the packet ({error}): name another node (--via)", senders[0].1.given_name),
-        )),
-        (senders, _) => Ok(WakeResult { senders }),
+    send_through(options, senders.into_iter().map(|(_, sender)| &**sender).collect(), &addresses).await
+}
+
+/// Asks the candidates in order until enough have sent the packet. Only a request shows that a node cannot, as with
+/// programs that embed Tailscale.
+async fn send_through(
+    options: &Options,
+    candidates: Vec<&Node>,
+    addresses: &[MacAddress],
+) -> Result<WakeResult, OperationError> {
+    let (started, mut candidates) = (Instant::now(), candidates.into_iter());
+    let (mut senders, mut errors) = (Vec::new(), Vec::new());
+    while started.elapsed() < if senders.is_empty() { SEARCH_TIME } else { TIME_LIMIT } {
+        let next: Vec<_> = candidates.by_ref().take(MAX_SENDERS - senders.len()).collect();
+        if next.is_empty() {
+            break;
+        }
+        let requests: Vec<_> = next.iter().map(|sender| send(options, sender, addresses)).collect();
+        for (sender, result) in next.iter().zip(futures::future::join_all(requests).await) {
+            match result {
+                Ok(()) => senders.push(sender.given_name.clone()),
+                Err(error) => errors.push(format!("{}: {error}", sender.given_name)),
+            }
+        }
     }
+    if !senders.is_empty() {
+        return Ok(WakeResult { senders });
+    }
+    if errors.len() > MAX_ERRORS_SHOWN {
+        let omitted = errors.drain(MAX_ERRORS_SHOWN..).count();
+        errors.push(format!("and {omitted} more"));
+    }
+    let text = format!("no node could send the packet ({}): name another node (--via)", errors.join("; "));
+    Err(OperationError::new(ErrorKind::UpstreamFailed, text))
 }
 
 #[derive(Debug, thiserror::Error)]
