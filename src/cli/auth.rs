@@ -43,20 +43,20 @@ enum Command {
 
 #[derive(Debug, Args)]
 struct Register {
-    /// Name of the user who will own the node (required for a new machine)
+    /// ID, name or email address of the user who will own the node (required for a new machine)
     #[arg(short, long, value_name = "string", value_parser = super::go_format::non_blank)]
     user: Option<String>,
     /// Node to keep as it is, if the machine has several or requests other tags
     #[arg(long, value_name = "node", value_parser = identifier::parse)]
     node: Option<Identifier>,
-    /// ID of the pending login, shown on the client's login page
+    /// The client's login URL, or the ID at its end
     #[arg(long, value_name = "string", required = true)]
     auth_id: String,
 }
 
 #[derive(Debug, Args)]
 struct Selector {
-    /// ID of the pending login
+    /// The client's login URL, or the ID at its end
     #[arg(long, value_name = "string", required = true)]
     auth_id: String,
 }

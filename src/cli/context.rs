@@ -48,6 +48,7 @@ impl Context<'_> {
         if let Some(key) = &self.globals.api_key {
             cli.api_key.clone_from(key);
         }
+        cli.api_key = quorumscale_util::typed::key(&cli.api_key);
         let roots = self.environment.env.get("SSL_CERT_FILE").map(PathBuf::from);
         let mut client = Client::new(&self.program, config.unix_socket, &cli, roots.as_deref())?;
         let has_file = |directory: &PathBuf| {
@@ -60,7 +61,7 @@ impl Context<'_> {
                 .env
                 .keys()
                 .any(|name| name.starts_with("HEADSCALE_") || name.starts_with("QUORUMSCALE_"));
-        client.in_tailnet(self.globals.tailnet.as_deref())
+        client.in_tailnet(self.globals.tailnet.as_deref().map(quorumscale_util::typed::clean).as_deref())
     }
 
     /// Returns the prefix that a suggested command needs to reach the same server.

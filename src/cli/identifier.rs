@@ -30,6 +30,7 @@ pub(super) fn parse_signed(text: &str) -> Result<Identifier<i64>, ParseError> {
 }
 
 fn parse_with<Id>(text: &str, id: fn(&str) -> Result<Id, ParseError>) -> Result<Identifier<Id>, ParseError> {
+    let text = &*quorumscale_util::typed::clean(text);
     match text.strip_prefix(['+', '-']).unwrap_or(text) {
         rest if rest.trim().is_empty() => Err(ParseError::Syntax("an ID or a name")),
         rest if rest.bytes().all(|byte| byte.is_ascii_digit()) => id(text).map(Identifier::Id),

@@ -131,7 +131,8 @@ struct Host {
 impl Selector {
     /// Returns the name with its prefix.
     fn full_name(&self) -> String {
-        format!("svc:{}", self.name.strip_prefix("svc:").unwrap_or(&self.name))
+        let name = quorumscale_util::typed::clean(&self.name);
+        format!("svc:{}", name.strip_prefix("svc:").unwrap_or(&name))
     }
 }
 

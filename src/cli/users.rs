@@ -4,7 +4,7 @@ mod filter;
 pub(super) mod lookup;
 mod people;
 
-pub(super) use lookup::{explain_unknown, id_of, preferred_id};
+pub(super) use lookup::{explain_unknown, id_of, only_named};
 
 use super::context::Context;
 use super::error::Error;

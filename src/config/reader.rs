@@ -383,7 +383,10 @@ impl Reader {
     /// Returns a scalar as text, which may be empty.
     pub(super) fn text(&mut self, key: &str) -> Option<String> {
         match self.value(key)? {
-            Value::Text(text) => Some(text.clone()),
+            Value::Text(text) => {
+                let setting = Setting::declared().find(|it| it.key == key);
+                Some(setting.map_or(text.as_str(), |setting| setting.canonical_choice(text)).into())
+            }
             other => {
                 let value = other.display();
                 self.problem(key, &value, "must be a single value, not a list or a map");
@@ -419,7 +422,9 @@ impl Reader {
     /// Parses a duration in Go syntax.
     pub(super) fn duration(&mut self, key: &str) -> Option<Duration> {
         let text = self.non_empty(key)?;
-        duration::go(&text).map_err(|error| self.problem(key, &text, error)).ok()
+        // Go's parser has the more helpful error for a missing unit.
+        let parsed = duration::any(&text).or_else(|_| duration::go(&text));
+        parsed.map_err(|error| self.problem(key, &text, error)).ok()
     }
 
     /// Returns a list of strings.

@@ -3,8 +3,7 @@
 use crate::paste_errors;
 use crate::settings::REDACTED;
 use jsonc_parser::{CollectOptions, ParseOptions, ast, parse_to_ast};
-use serde::de::{Deserialize, Deserializer, MapAccess, SeqAccess, Visitor};
-use std::fmt;
+use quorumscale_util::yaml;
 
 /// A document node. Scalars are kept as text because their type depends on the key, and environment variables are text
 /// as well.
@@ -45,19 +44,20 @@ impl Value {
             return Ok(Value::Map(Vec::new()));
         }
         paste_errors::check_fence(text)?;
-        let options = serde_saphyr::options! {
-            leading_zero_numbers_as_strings: true,
-            strict_booleans: true,
-            with_snippet: false,
-            // The parser would buffer comments, and reject a section that starts with more than 32 of them.
-            emit_comments: false,
-            // Aliases count each time that they are used, so a small document cannot expand to a large one.
-            budget: serde_saphyr::budget! { max_total_scalar_bytes: text.len() + (256 << 10) },
-        };
-        let parsed: Result<Self, _> = serde_saphyr::from_str_with_options(text, options);
+        let parsed = yaml::parse(text).map(Self::of_yaml);
         paste_errors::check_spaces(text, parsed.as_ref().ok())?;
-        // The default messages are aimed at programmers and suggest parser options.
-        parsed.map_err(|error| SyntaxError::Yaml(error.render_with_formatter(&serde_saphyr::UserMessageFormatter)))
+        parsed.map_err(|error| SyntaxError::Yaml(error.to_string()))
+    }
+
+    fn of_yaml(node: yaml::Node) -> Self {
+        match node {
+            yaml::Node::Null => Self::Null,
+            yaml::Node::Text(text) | yaml::Node::Literal(text) => Self::Text(text),
+            yaml::Node::List(items) => Self::List(items.into_iter().map(Self::of_yaml).collect()),
+            yaml::Node::Map(entries) => {
+                Self::Map(entries.into_iter().map(|(key, value)| (key, Self::of_yaml(value))).collect())
+            }
+        }
     }
 
     /// Parses JSON, allowing comments and trailing commas.
@@ -173,60 +173,6 @@ impl serde::Serialize for Value {
             Self::List(items) => serializer.collect_seq(items),
             Self::Map(entries) => serializer.collect_map(entries.iter().map(|(key, value)| (key, value))),
         }
-    }
-}
-
-impl<'de> Deserialize<'de> for Value {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        deserializer.deserialize_any(AnyValue)
-    }
-}
-
-struct AnyValue;
-
-impl<'de> Visitor<'de> for AnyValue {
-    type Value = Value;
-
-    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("a value")
-    }
-    fn visit_unit<E>(self) -> Result<Value, E> {
-        Ok(Value::Null)
-    }
-    fn visit_none<E>(self) -> Result<Value, E> {
-        Ok(Value::Null)
-    }
-    fn visit_some<D: Deserializer<'de>>(self, deserializer: D) -> Result<Value, D::Error> {
-        Value::deserialize(deserializer)
-    }
-    fn visit_bool<E>(self, value: bool) -> Result<Value, E> {
-        Ok(Value::Text(value.to_string()))
-    }
-    fn visit_i64<E>(self, value: i64) -> Result<Value, E> {
-        Ok(Value::Text(value.to_string()))
-    }
-    fn visit_u64<E>(self, value: u64) -> Result<Value, E> {
-        Ok(Value::Text(value.to_string()))
-    }
-    fn visit_f64<E>(self, value: f64) -> Result<Value, E> {
-        Ok(Value::Text(value.to_string()))
-    }
-    fn visit_str<E>(self, value: &str) -> Result<Value, E> {
-        Ok(Value::Text(value.into()))
-    }
-    fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<Value, A::Error> {
-        let mut list = Vec::new();
-        while let Some(item) = items.next_element()? {
-            list.push(item);
-        }
-        Ok(Value::List(list))
-    }
-    fn visit_map<A: MapAccess<'de>>(self, mut entries: A) -> Result<Value, A::Error> {
-        let mut map = Vec::new();
-        while let Some(key) = entries.next_key::<Value>()? {
-            map.push((key.display(), entries.next_value()?));
-        }
-        Ok(Value::Map(map))
     }
 }
 

@@ -107,6 +107,11 @@ pub fn abbreviate(text: &str) -> String {
     short
 }
 
+/// Parses a duration in Go's or Prometheus's syntax, or in words: `1.5h`, `30d`, `2 weeks`.
+pub fn any(text: &str) -> Result<Duration, DurationError> {
+    go(text).or_else(|_| prometheus(&abbreviate(text)))
+}
+
 /// Formats a duration like Go, with millisecond precision: `1h30m0s`, `250ms`.
 pub fn display(duration: Duration) -> String {
     let (seconds, millis) = (duration.as_secs(), duration.subsec_millis());

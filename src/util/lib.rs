@@ -9,6 +9,7 @@ pub mod certificate_verifier;
 pub mod clock;
 pub mod connect;
 pub mod duration;
+pub mod email;
 pub mod http_client;
 pub mod hujson;
 pub mod id_map;
@@ -33,7 +34,9 @@ pub mod text_file;
 pub mod time;
 pub mod timer_coalescing;
 pub mod tls;
+pub mod typed;
 pub mod udp;
 pub mod work;
+pub mod yaml;
 
 pub use built::Built;

@@ -5,6 +5,7 @@ use crate::cli::go_format;
 use crate::cli::input::read_text;
 use quorumscale_api::apply::types::{FILE_SUFFIX, SECRET_OUTPUT};
 use quorumscale_util::text_file;
+use quorumscale_util::yaml;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{ErrorKind, Write};
@@ -29,9 +30,8 @@ pub(super) struct SecretOutput(PathBuf);
 impl Input {
     pub fn read(path: &Path) -> Result<Self, Error> {
         let document = read_text(path)?;
-        let options = serde_saphyr::options! { strict_booleans: true, with_snippet: false, emit_comments: false };
         // The server reports a syntax error.
-        let tree: Value = serde_saphyr::from_str_with_options(&document, options).unwrap_or_default();
+        let tree: Value = yaml::parse(&document).map(yaml::Node::into_json).unwrap_or_default();
         let mut input = Self { path: path.into(), document, files: BTreeMap::new(), outputs: BTreeSet::new() };
         let (mut references, mut errors) = (Vec::new(), Vec::new());
         find_references(&tree, &mut references);

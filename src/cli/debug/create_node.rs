@@ -14,7 +14,7 @@ pub(super) struct CreateNode {
     /// Hostname of the node
     #[arg(long, value_name = "string", required = true)]
     name: String,
-    /// Name of an existing user
+    /// ID, name or email address of an existing user
     #[arg(short, long, value_name = "string", required = true)]
     user: String,
     /// ID for the pending login: hskey-authreq- followed by 24 hexadecimal digits

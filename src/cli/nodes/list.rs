@@ -16,7 +16,7 @@ use std::num::NonZeroUsize;
 
 #[derive(Debug, Args)]
 pub(super) struct List {
-    /// Filter by user name
+    /// Filter by user ID, name or email address
     #[arg(short, long, value_name = "string", default_value = "")]
     user: String,
     /// Read the replica's local data, which may be out of date; works without a quorum, over the local socket only
@@ -141,7 +141,7 @@ async fn fetch_pages(context: &Context<'_>, args: &List, filters: &[(&str, &str)
     let user = match args.user.as_str() {
         "" => String::new(),
         name if name == tagged_devices().name => tagged_devices().id.to_string(),
-        name => users::preferred_id(context, name, args.stale).await?,
+        name => users::only_named(context, name, args.stale).await?.id,
     };
     let status = if args.pending { "needs-approval" } else { "" };
     let mut all = MachinePage::default();

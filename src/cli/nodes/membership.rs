@@ -14,10 +14,10 @@ use serde_json::{Value, json};
 
 #[derive(Debug, Args)]
 pub(super) struct Register {
-    /// Name of the user who will own the node
+    /// ID, name or email address of the user who will own the node
     #[arg(short, long, value_name = "string", required = true)]
     user: String,
-    /// Registration key, shown on the client's login page
+    /// The client's login URL, or the ID at its end
     #[arg(short, long, value_name = "string", required = true)]
     key: String,
 }

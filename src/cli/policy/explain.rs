@@ -2,8 +2,6 @@
 
 use super::super::context::Context;
 use super::super::error::Error;
-use super::super::identifier::Identifier;
-use super::super::nodes;
 use super::super::table::{Cell, Table, TableStyle};
 use crate::cli::input::read_text;
 use clap::Args;
@@ -61,24 +59,12 @@ pub(super) async fn test(context: &mut Context<'_>, args: TestArgs) -> Result<()
     if trials.failed == 0 { Ok(()) } else { Err(Error::Shown) }
 }
 
-/// Replaces a node's address with its ID. The server looks up the other forms.
-async fn name_or_id(context: &Context<'_>, node: &str) -> Result<String, Error> {
-    match node.parse::<std::net::IpAddr>() {
-        Ok(_) => Ok(nodes::id_of(context, &Identifier::Name(node.into())).await?.to_string()),
-        Err(_) => Ok(node.into()),
-    }
-}
-
 pub(super) async fn explain(context: &mut Context<'_>, args: ExplainArgs) -> Result<(), Error> {
     let words: Vec<&str> = args.words.iter().map(String::as_str).collect();
     let (operation, body) = match words.as_slice() {
         ["ssh", source, destination] => (V1::explainSsh, json!({ "source": source, "destination": destination })),
-        ["route", prefix, node] => {
-            (V1::explainRoute, json!({ "prefix": prefix, "node": name_or_id(context, node).await? }))
-        }
-        ["service", service, node] => {
-            (V1::explainService, json!({ "service": service, "node": name_or_id(context, node).await? }))
-        }
+        ["route", prefix, node] => (V1::explainRoute, json!({ "prefix": prefix, "node": node })),
+        ["service", service, node] => (V1::explainService, json!({ "service": service, "node": node })),
         ["tag", tag, user] => (V1::explainTag, json!({ "tag": tag, "user": user })),
         [source, destination] => {
             (V1::explainAccess, json!({ "source": source, "destination": destination, "protocol": args.proto }))

@@ -11,7 +11,7 @@ fn server() -> Fake {
     Fake::new(|received| {
         let body = match received.line.split(['?', '&']).nth(1) {
             Some("name=web-1" | "name=100.64.0.7" | "search=web") => json!({"machines": [web()]}),
-            Some("name=bob" | "email=bob%40example.com") => json!({"users": [{"id": "7", "name": "bob"}]}),
+            Some("name=bob" | "name=bob%40example.com") => json!({"users": [{"id": "7", "name": "bob"}]}),
             _ => json!({"node": web(), "users": []}),
         };
         (200, body.to_string())
@@ -44,8 +44,6 @@ fn node_name_costs_one_lookup() {
         "services reject db -i",
         "services reset-host db -i",
         "audit list --node",
-        "policy explain route 10.0.0.0/8",
-        "policy explain service db",
     ] {
         let [by_id, by_address] = ["7", "100.64.0.7"].map(|node| {
             let fake = server();

@@ -7,9 +7,9 @@ const BOB: &str = r#"{"createdAt":"2026-11-24T07:48:59.289779731Z","displayName"
 
 fn users() -> Fake {
     Fake::new(|received| {
-        let users = match received.line.split_once('?').map(|(_, query)| query) {
+        let users = match received.line.split(['?', '&']).nth(1) {
             None => format!("{ALICE},{BOB}"),
-            Some("name=bob" | "id=2" | "email=bob%40example.com") => BOB.into(),
+            Some("name=bob" | "name=bob%40example.com" | "id=2" | "email=bob%40example.com") => BOB.into(),
             Some("name=both") => format!("{ALICE},{BOB}"),
             Some(_) => String::new(),
         };
@@ -38,7 +38,7 @@ ID | Name  | Username | Email           | Created
     for line in ["users list", "user ls", "users show"] {
         assert_eq!(call(line).at(&fake), prints(table), "{line}");
     }
-    for line in ["users list --name bob", "users list -i 2 -n alice", "users list -e bob@example.com"] {
+    for line in ["users list --name bob", "users list -i 2 -n bob", "users list -e bob@example.com"] {
         assert_eq!(call(line).at(&fake), prints(bob), "{line}");
     }
     let nobody = call("users list --name nobody").at(&fake);
@@ -93,8 +93,8 @@ fn user_not_found(user: &str) -> Output {
 #[test]
 fn unknown_user_error_names_user_and_next_step() {
     let fake = Fake::new(|received| match received.line.as_str() {
-        "GET /api/v1/user?name=alcie" | "GET /api/v1/user?name=alcie&stale=true" => (200, r#"{"users":[]}"#.into()),
-        "GET /api/v1/user?name=alice" => (200, format!(r#"{{"users":[{ALICE}]}}"#)),
+        line if line.starts_with("GET /api/v1/user?name=alcie&user=alcie") => (200, r#"{"users":[]}"#.into()),
+        "GET /api/v1/user?name=alice&user=alice" => (200, format!(r#"{{"users":[{ALICE}]}}"#)),
         _ => (404, r#"{"detail":"not found"}"#.into()),
     });
     for line in [
@@ -243,7 +243,7 @@ fn key_user_accepts_id_or_name() {
     let fake = Fake::responding(200, r#"{"users": [], "preAuthKey": {"key": "k"}}"#);
     let output = call("preauthkeys create --user carol").at(&fake);
     assert_eq!(output, user_not_found("\"carol\""));
-    assert_eq!(fake.requests()[0].line, "GET /api/v1/user?name=carol");
+    assert_eq!(fake.requests()[0].line, "GET /api/v1/user?name=carol&user=carol");
     let fake = Fake::responding(200, r#"{"users": [{"id": "7", "name": "carol"}], "preAuthKey": {"key": "k"}}"#);
     assert_eq!(call("preauthkeys create --user carol").at(&fake), prints("k\n"));
     let body: serde_json::Value = serde_json::from_str(&fake.requests()[1].body).unwrap();

@@ -47,16 +47,21 @@ impl Filter {
         }
     }
 
-    /// Applies the first of Headscale's filters that is set.
+    /// Applies the filters that Headscale has, if any is set.
     async fn exact(&self, client: &Client) -> Result<Option<Vec<User>>, Error> {
-        let route = match &self.identifier {
-            Identifier::Name(name) => return find_named(client, name).await.map(Some),
-            Identifier::Id(id @ 1..) => V1::listUsers.param("id", id),
-            _ if !self.name.is_empty() => V1::listUsers.param("name", &self.name),
-            _ if !self.email.is_empty() => V1::listUsers.param("email", &self.email),
-            _ => return Ok(None),
+        let mut found = match &self.identifier {
+            Identifier::Name(name) => Some(find_named(client, name, false).await?),
+            Identifier::Id(id @ 1..) => Some(find(client, V1::listUsers.param("id", id)).await?),
+            Identifier::Id(_) => None,
         };
-        find(client, route).await.map(Some)
+        for (filter, value) in [("name", &self.name), ("email", &self.email)] {
+            if !value.is_empty() {
+                let mut users = find(client, V1::listUsers.param(filter, value)).await?;
+                users.retain(|user| found.as_ref().is_none_or(|found| found.contains(user)));
+                found = Some(users);
+            }
+        }
+        Ok(found)
     }
 
     /// Applies the other filters, if any is set.

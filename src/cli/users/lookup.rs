@@ -20,7 +20,7 @@ pub(super) struct Selector {
     /// User ID, name or email address
     #[arg(short, long, value_name = "user", default_value = "-1", value_parser = identifier::parse_signed)]
     identifier: Identifier<i64>,
-    /// User name
+    /// User name or email address
     #[arg(short, long, value_name = "string", default_value = "")]
     name: String,
 }
@@ -34,7 +34,7 @@ struct UserList<T = User> {
 pub(super) async fn find_one(context: &Context<'_>, client: &Client, selector: &Selector) -> Result<User, Error> {
     let name = selector.name.as_str();
     let user = match (&selector.identifier, name) {
-        (Identifier::Name(text), _) => only_named(context, find_named(client, text).await?, text).await?,
+        (Identifier::Name(text), _) => only_named(context, text, false).await?,
         (Identifier::Id(id @ 1..), _) => {
             only(context, find(client, V1::listUsers.param("id", id)).await?, &id.to_string())?
         }
@@ -42,7 +42,11 @@ pub(super) async fn find_one(context: &Context<'_>, client: &Client, selector: &
         // it would be selected by mistake.
         (Identifier::Id(0), "") => return Err(not_found(context, "0")),
         (_, "") => return Err(Error::message("--name or --identifier flag is required")),
-        (_, name) => only_named(context, with_name(context, name, false).await?, name).await?,
+        // This flag never means an ID.
+        (_, name) if name.bytes().all(|byte| byte.is_ascii_digit()) => {
+            return only(context, find(client, V1::listUsers.param("name", name)).await?, &format!("{name:?}"));
+        }
+        (_, name) => return only_named(context, name, false).await,
     };
     if !name.is_empty() && user.name != name {
         let (id, other) = (&user.id, &user.name);
@@ -57,17 +61,14 @@ pub(super) async fn find_one(context: &Context<'_>, client: &Client, selector: &
 pub(in crate::cli) async fn id_of(context: &Context<'_>, user: &Identifier) -> Result<String, Error> {
     match user {
         Identifier::Id(id) => Ok(id.to_string()),
-        Identifier::Name(name) => Ok(only_named(context, find_named(&context.client()?, name).await?, name).await?.id),
+        Identifier::Name(name) => Ok(only_named(context, name, false).await?.id),
     }
 }
 
-/// Returns the users with exactly this name, or else with this email address.
-pub(super) async fn find_named(client: &Client, name: &str) -> Result<Vec<User>, Error> {
-    let users = find(client, V1::listUsers.param("name", name)).await?;
-    if users.is_empty() && name.contains('@') {
-        return find(client, V1::listUsers.param("email", name)).await;
-    }
-    Ok(users)
+/// Returns the users that the server matches with an ID, a name or an email address.
+pub(super) async fn find_named(client: &Client, text: &str, stale: bool) -> Result<Vec<User>, Error> {
+    // A server that doesn't know `user` would return all users without `name`.
+    find(client, V1::listUsers.param("name", text).param("user", text).stale(stale)).await
 }
 
 pub(super) async fn find(client: &Client, route: Route) -> Result<Vec<User>, Error> {
@@ -85,29 +86,18 @@ pub(in crate::cli) async fn explain_unknown<T>(
 ) -> Result<T, Error> {
     if !name.is_empty()
         && result.as_ref().is_err_and(Error::is_not_found)
-        && with_name(context, name, stale).await.is_ok_and(|users| users.is_empty())
+        && find_named(&context.client()?, name, stale).await.is_ok_and(|users| users.is_empty())
     {
         return Err(unknown_name(context, name, stale).await);
     }
     result
 }
 
-/// Returns the ID of the user that Headscale's operations select for a name: a local user, or else the oldest.
-pub(in crate::cli) async fn preferred_id(context: &Context<'_>, name: &str, stale: bool) -> Result<String, Error> {
-    let user = with_name(context, name, stale).await?.into_iter().min_by_key(|user| !user.provider_id.is_empty());
-    match user {
-        Some(user) => Ok(user.id),
-        None => Err(unknown_name(context, name, stale).await),
-    }
-}
-
-async fn with_name(context: &Context<'_>, name: &str, stale: bool) -> Result<Vec<User>, Error> {
-    find(&context.client()?, V1::listUsers.param("name", name).stale(stale)).await
-}
-
-async fn only_named(context: &Context<'_>, users: Vec<User>, name: &str) -> Result<User, Error> {
+/// Returns the only user that an ID, a name or an email address refers to.
+pub(in crate::cli) async fn only_named(context: &Context<'_>, name: &str, stale: bool) -> Result<User, Error> {
+    let users = find_named(&context.client()?, name, stale).await?;
     if users.is_empty() {
-        return Err(unknown_name(context, name, false).await);
+        return Err(unknown_name(context, name, stale).await);
     }
     only(context, users, &format!("{name:?}"))
 }
@@ -130,8 +120,6 @@ async fn suggestion(context: &Context<'_>, typed: &str, stale: bool) -> Option<S
         let found: UserList<Match> = client.call("listing users", route).await.ok()?;
         names.extend(found.users.into_iter().flat_map(|Match { user }| [user.name, user.email]));
     }
-    // Some flags don't accept an email address, even if it is spelled correctly.
-    names.remove(typed);
     suggest::names(typed, &names)
 }
 

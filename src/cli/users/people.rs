@@ -4,7 +4,7 @@ mod move_provider;
 mod offboard;
 mod orphans;
 
-use super::lookup::id_of;
+use super::lookup::{id_of, only_named};
 use crate::cli::context::Context;
 use crate::cli::error::Error;
 use crate::cli::identifier::{self, Identifier};
@@ -130,22 +130,15 @@ pub(super) async fn run(context: &mut Context<'_>, command: Command) -> Result<(
         }
         Command::Uninvite { name } => uninvite(context, &name).await,
         Command::Reset { name } => {
-            let users = super::lookup::find_named(&context.client()?, &name).await?;
-            if users.is_empty() {
-                // This fails with the usual advice about an unknown name.
-                super::lookup::preferred_id(context, &name, false).await?;
-            }
-            // A name that two users share refers to the local one.
-            if let Some(user) = users.iter().min_by_key(|user| !user.provider_id.is_empty())
-                && context.can_ask()
-            {
+            let user = only_named(context, &name, false).await?;
+            if context.can_ask() {
                 let preview = impact::fetch(context, &[&format!("reset:{}", user.id)]).await.unwrap_or_default();
                 impact::list(&preview).iter().for_each(|line| context.eprintln(line));
             }
             context.require_confirmation(&format!(
                 "Delete the passkeys, password and sessions of {name:?}, revoke their keys, and expire their nodes?"
             ))?;
-            invite(context, json!({"name": name, "reset": true})).await
+            invite(context, json!({"name": format!("#{}", user.id), "reset": true})).await
         }
         Command::Approve { user } => approve(context, &user).await,
         Command::Merge { user, into } => merge(context, &user, &into).await,
@@ -222,10 +215,9 @@ async fn uninvite(context: &mut Context<'_>, name: &str) -> Result<(), Error> {
     let UserInvites { invites } = context.client()?.call("listing invitations", V1::listUserInvites).await?;
     let missing =
         || Error::message(format!("{name:?} has no open invitation: see \"{} users invites\"", context.invocation()));
-    let invite = invites
-        .iter()
-        .find(|invite| invite.user == name || invite.email.eq_ignore_ascii_case(name))
-        .ok_or_else(missing)?;
+    let user = only_named(context, name, false).await?;
+    let invite =
+        invites.iter().find(|invite| invite.user == user.name && invite.email == user.email).ok_or_else(missing)?;
     let response: Value =
         context.client()?.call("revoking the invitation", V1::revokeUserInvite.at([&invite.id])).await?;
     if invite.role != "member" {

@@ -15,6 +15,7 @@ use chacha20poly1305::aead::Payload;
 use chacha20poly1305::{ChaCha20Poly1305, Key};
 pub use quorumscale_cluster_types::backup::EncryptionKey;
 use quorumscale_util::sensitive::Sensitive;
+use quorumscale_util::typed;
 use serde::{Deserialize, Serialize};
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::path::Path;
@@ -106,7 +107,15 @@ pub struct EncryptingWriter<W> {
 }
 
 impl<W: Write> EncryptingWriter<W> {
-    pub fn new(mut out: W, encryption_key: &EncryptionKey) -> io::Result<Self> {
+    pub fn new(out: W, encryption_key: &EncryptionKey) -> io::Result<Self> {
+        match encryption_key {
+            EncryptionKey::Passphrase(text) => Self::exact(out, &EncryptionKey::Passphrase(typed::passphrase(text))),
+            EncryptionKey::Key(_) => Self::exact(out, encryption_key),
+        }
+    }
+
+    /// Like [`Self::new`], but doesn't normalize a passphrase.
+    pub(super) fn exact(mut out: W, encryption_key: &EncryptionKey) -> io::Result<Self> {
         let salt: [u8; 16] = rand::random();
         let kind = match encryption_key {
             EncryptionKey::Passphrase(_) => HeaderKey::Passphrase(COST),
@@ -192,14 +201,17 @@ impl<R: Read> DecryptingReader<R> {
                 FileKey::new(encryption_key, &parsed.lock, &salt).map_err(|error| damaged(error.to_string()))?;
             Ok(Some(file_key).filter(|key| key.check == parsed.check))
         };
-        let file_key = match (opened_by(encryption_key)?, encryption_key) {
-            (Some(key), _) => key,
-            (None, EncryptionKey::Key(_)) => return Err(BackupError::WrongKeyFile(path.to_owned())),
-            // Release 0.1.0 used the byte order mark of a passphrase file as part of the
-            // passphrase.
-            (None, EncryptionKey::Passphrase(passphrase)) => {
-                let with_mark = EncryptionKey::Passphrase(Sensitive::new(format!("\u{feff}{}", **passphrase)));
-                opened_by(&with_mark)?.ok_or_else(|| BackupError::WrongPassphrase(path.to_owned()))?
+        let file_key = match encryption_key {
+            EncryptionKey::Key(_) => {
+                opened_by(encryption_key)?.ok_or_else(|| BackupError::WrongKeyFile(path.to_owned()))?
+            }
+            EncryptionKey::Passphrase(passphrase) => {
+                let forms = typed::passphrase_forms(passphrase);
+                // Release 0.1.0 used the byte order mark of a passphrase file as part of the passphrase.
+                let with_mark = forms.iter().map(|form| Sensitive::new(format!("\u{feff}{}", **form)));
+                let mut candidates = forms.iter().cloned().chain(with_mark).map(EncryptionKey::Passphrase);
+                let found = candidates.find_map(|candidate| opened_by(&candidate).transpose());
+                found.ok_or_else(|| BackupError::WrongPassphrase(path.to_owned()))??
             }
         };
         let (key, nonce) = file_key.cipher();

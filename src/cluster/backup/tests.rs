@@ -154,3 +154,19 @@ fn backup_of_a_newer_release_is_not_called_damaged() {
         super::Backup::read_from(&mut file.finish().unwrap().as_slice(), "file", &key(1)).err().unwrap().to_string();
     assert!(error.contains("newer release 9.0.0") && !error.contains("damaged"), "{error}");
 }
+
+#[test]
+fn passphrase_accents_match_in_either_form() {
+    use super::envelope::{DecryptingReader, EncryptingWriter};
+    let (composed, decomposed) = (passphrase("crème brûlée"), passphrase("cre\u{300}me bru\u{302}le\u{301}e"));
+    let opens = |writer: EncryptingWriter<Vec<u8>>, key: &EncryptionKey| {
+        DecryptingReader::new(&writer.finish().unwrap()[..], Path::new("backup"), key).is_ok()
+    };
+    let mixed = passphrase("crème bru\u{302}lée");
+    assert!(opens(EncryptingWriter::new(Vec::new(), &mixed).unwrap(), &composed));
+    // Earlier releases used the passphrase as it was typed.
+    for (original, entered) in [(&composed, &decomposed), (&decomposed, &composed), (&mixed, &mixed)] {
+        assert!(opens(EncryptingWriter::exact(Vec::new(), original).unwrap(), entered));
+    }
+    assert!(!opens(EncryptingWriter::new(Vec::new(), &composed).unwrap(), &passphrase("creme brulee")));
+}

@@ -72,7 +72,7 @@ impl FromStr for Token {
 
     fn from_str(text: &str) -> Result<Self, TokenError> {
         // Terminals and mail programs break long lines.
-        let text: String = text.split_whitespace().collect();
+        let text: String = quorumscale_util::typed::key(text).split_whitespace().collect();
         let bytes = text.strip_prefix(PREFIX).and_then(|text| URL_SAFE_NO_PAD.decode(text).ok());
         let bytes = bytes.ok_or(TokenError::Broken)?;
         let (content, sum) = bytes.split_last_chunk::<CHECKSUM>().ok_or(TokenError::Broken)?;

@@ -36,15 +36,14 @@ impl Cluster {
         Sensitive::new(format!("{PREFIX}{}-{}", share.id, hex::encode(&secret[..16])))
     }
 
-    /// Looks up an invitation by its code, or by a link that ends with it.
+    /// Looks up an invitation by its code, or by a link that contains it.
     pub async fn open_share(&self, text: &str) -> Result<Option<Offer>, Unavailable> {
         let root = Box::pin(self.replica.reader.linearizable()).await?;
         let offer = || {
-            let code = &text[text.find(PREFIX)?..];
+            let code = quorumscale_util::typed::code(text, PREFIX)?;
             let id = code[PREFIX.len()..].split_once('-')?.0.parse().ok()?;
             let state = root.of_tailnet(TailnetId::owning(id))?;
-            let share =
-                state.share(id).filter(|share| self.code_of(share) == Sensitive::new(code.trim().to_owned()))?;
+            let share = state.share(id).filter(|share| self.code_of(share) == code)?;
             let node = state.node(share.terms.node)?;
             Some(Offer {
                 share: id,

@@ -12,7 +12,7 @@ pub(super) fn check(reader: &mut Reader) {
     if host.contains([':', '/', ' ', '@']) && host.parse::<std::net::IpAddr>().is_err() {
         reader.problem("smtp.host", "", "must be only a host name, without a scheme, port or password");
     }
-    if !(from.contains('@') || host.is_empty() && from.is_empty()) {
+    if !(quorumscale_util::email::parse(&from).is_ok() || host.is_empty() && from.is_empty()) {
         reader.problem("smtp.from", &from, "must be an email address, such as vpn@example.com");
     }
     if !check_oauth(reader, &security) && username.is_empty() != password.is_empty() {

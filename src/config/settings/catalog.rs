@@ -152,7 +152,7 @@ declare! {
             range(1, 7 * DAY), label("Alert after");
         NODE_OFFLINE_ALERTS_EMAILS: List = "node.offline_alerts.emails", Unset,
             "The addresses that receive these alerts, in addition to webhooks.",
-            max_items(10), check(|text| text.contains('@'), "must be written with \"@\""),
+            max_items(10), check(quorumscale_util::email::is_address, "must be an email address, such as oncall@example.com"),
             example("oncall@example.com"), label("Send alerts to");
         NODE_CLEANUP_OWNERS: List = names::NODE_CLEANUP_OWNERS, Unset,
             "The tags and users whose absent nodes are moved to the trash. autogroup:member means all users. In a \

@@ -1,6 +1,8 @@
 //! Splits lists into items, in the same way for the file, the environment, the CLI and the console.
 
 use super::Setting;
+use quorumscale_util::typed;
+use std::borrow::Cow;
 
 /// Text that could be one item or several. The message omits the text, which may come from a file with a secret.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -12,6 +14,7 @@ pub(crate) struct AmbiguousList;
 impl Setting {
     /// Returns the items of text that is not an array.
     pub(crate) fn split_text(&self, text: &str) -> Result<Vec<String>, AmbiguousList> {
+        let text = &*self.visible(text);
         let text = text.trim();
         if self.allows_spaces && text.contains(['\n', '\r']) {
             let lines = text.split(['\n', '\r']).map(str::trim).filter(|line| !line.is_empty());
@@ -26,6 +29,7 @@ impl Setting {
 
     /// Splits an element of an array if it clearly has several items, as a line in the console often does.
     pub(crate) fn split_item(&self, item: &str) -> Vec<String> {
+        let item = &*self.visible(item);
         let words = words(item);
         let has_several = if self.allows_spaces {
             words.iter().all(|word| word.contains('@'))
@@ -33,6 +37,13 @@ impl Setting {
             (item.contains(',') && !item.contains("://")) || words.iter().all(|word| word.contains(['.', ':', '@']))
         };
         if has_several && !words.is_empty() { words } else { vec![item.to_owned()] }
+    }
+
+    /// Removes the invisible characters that would keep an address or a name from matching. A provider's group can
+    /// really have them, for example in an emoji.
+    fn visible<'t>(&self, text: &'t str) -> Cow<'t, str> {
+        let has_only_addresses = || words(text).iter().all(|word| word.contains('@'));
+        if self.allows_spaces && !has_only_addresses() { text.into() } else { typed::visible(text) }
     }
 }
 

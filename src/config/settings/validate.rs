@@ -48,8 +48,8 @@ impl Reader {
 
     fn validated_number(&mut self, setting: &Setting) -> Option<u64> {
         let text = self.non_empty(setting.key)?;
-        let number =
-            text.parse().ok().filter(|number| (setting.min..=setting.max.unwrap_or(u64::MAX)).contains(number));
+        let number = quorumscale_util::yaml::integer(&text)
+            .filter(|number| (setting.min..=setting.max.unwrap_or(u64::MAX)).contains(number));
         if number.is_none() {
             self.reject(setting, &text, format!("must be {}", setting.expected_number()));
         }
@@ -63,7 +63,7 @@ impl Reader {
         } else {
             let text = self.non_empty(key)?;
             let report = |_| self.problem(key, &text, "must be a duration such as 30d");
-            (duration::prometheus(&text).map_err(report).ok()?, text)
+            (duration::any(&text).map_err(report).ok()?, text)
         };
         let (min, max) = (Duration::from_secs(setting.min), setting.max.map(Duration::from_secs));
         if period >= min && max.is_none_or(|max| period <= max) {

@@ -4,7 +4,7 @@ use super::list::AmbiguousList;
 use super::{Kind, Setting};
 use crate::duration;
 use crate::tree::{SyntaxError, Value as Tree};
-use quorumscale_util::{redact, text_file};
+use quorumscale_util::{redact, text_file, yaml};
 use serde_json::Value;
 use std::collections::HashMap;
 use std::time::Duration;
@@ -111,7 +111,7 @@ impl Setting {
         }
         let converted = match self.kind {
             Kind::Boolean => boolean(&scalar(value)?)?.into(),
-            Kind::Number => number(&scalar(value)?)?.into(),
+            Kind::Number => number(self, &scalar(value)?)?.into(),
             Kind::Duration => compact(period(&scalar(value)?)?).into(),
             Kind::Expiry => expiry(period(&scalar(value)?)?).into(),
             Kind::Choice(choices) => choice(choices, &scalar(value)?)?.into(),
@@ -136,11 +136,12 @@ impl Setting {
 
     /// Returns the default in canonical form, if it is a fixed value.
     pub fn default_value(&self) -> Option<Value> {
-        match (self.kind, self.default_text()?) {
-            // Unlike a value from the API, a default can be 0.
-            (Kind::Number, text) => text.parse::<u64>().ok().map(Value::from),
-            (_, text) => Some(self.value_from_file(&Tree::Text(text.into()))),
-        }
+        Some(self.value_from_file(&Tree::Text(self.default_text()?.into())))
+    }
+
+    /// Returns the declared spelling of a choice. Any other text stays as it is.
+    pub(crate) fn canonical_choice<'t>(&self, text: &'t str) -> &'t str {
+        if let Kind::Choice(choices) = self.kind { choice(choices, text.trim()).unwrap_or(text) } else { text }
     }
 
     /// Converts a value from a file or the environment.
@@ -242,13 +243,12 @@ fn boolean(text: &str) -> Result<bool, Reason> {
     crate::reader::parse_boolean(text).ok_or(Reason::NotBoolean)
 }
 
-fn number(text: &str) -> Result<u32, Reason> {
-    text.parse().ok().filter(|number| *number > 0).ok_or(Reason::NotPositiveInteger)
+fn number(setting: &Setting, text: &str) -> Result<u64, Reason> {
+    yaml::integer(text).filter(|number| *number > 0 || setting.min == 0).ok_or(Reason::NotPositiveInteger)
 }
 
 fn period(text: &str) -> Result<Duration, Reason> {
-    let parsed = duration::go(text).or_else(|_| duration::prometheus(&duration::abbreviate(text)));
-    parsed.map_err(|_| Reason::NotDuration)
+    duration::any(text).map_err(|_| Reason::NotDuration)
 }
 
 /// Formats a duration without trailing zero units: `24h` instead of `24h0m0s`.

@@ -84,7 +84,10 @@ fn declared_limits_apply_without_other_code() {
         ("node.cleanup.after: 1h", "node.cleanup.after \"1h\": must be between 1d and 3650d"),
         ("trash.retention: soon", "trash.retention \"soon\": must be a duration such as 30d"),
         ("id_tokens.subject: ip", "id_tokens.subject \"ip\": must be name or unique_id"),
-        ("node.offline_alerts.emails: [a@b, c]", "node.offline_alerts.emails \"c\": must be written with \"@\""),
+        (
+            "node.offline_alerts.emails: [a@b, c]",
+            "node.offline_alerts.emails \"c\": must be an email address, such as oncall@example.com",
+        ),
         ("node.offline_alerts.emails: a b c d e f g h i j k", "node.offline_alerts.emails: must have at most 10 items"),
         ("limits: {handshakes: 4, handshakes_per_address: 5}", "address \"5\": must be a number from 1 to 4"),
     ] {

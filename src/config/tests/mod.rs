@@ -14,6 +14,7 @@ mod oidc;
 mod secret_files;
 mod sections;
 mod servers;
+mod spelling;
 mod stateful_set;
 
 use super::{Config, Environment, Notice, load};

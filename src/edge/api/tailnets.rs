@@ -243,7 +243,9 @@ pub(crate) fn hosted(root: &View) -> impl Iterator<Item = &View> {
 }
 
 pub(crate) fn find<'v>(root: &'v View, name: &str) -> Result<&'v View, OperationError> {
-    root.find_tailnet(name).and_then(|id| root.of_tailnet(id)).ok_or_else(|| not_found(name))
+    root.find_tailnet(&quorumscale_util::typed::clean(name))
+        .and_then(|id| root.of_tailnet(id))
+        .ok_or_else(|| not_found(name))
 }
 
 fn summary(options: &Options, id: TailnetId) -> Result<Json<TailnetSummary>, OperationError> {

@@ -3,6 +3,7 @@
 use argon2::{Algorithm, Argon2, Params, Version};
 use quorumscale_limits::workers::{Ticket, Workers};
 use quorumscale_util::sensitive::Sensitive;
+use quorumscale_util::typed;
 use subtle::ConstantTimeEq;
 
 const MIN_CHARACTERS: usize = 12;
@@ -37,6 +38,7 @@ impl Hasher {
 
     /// Hashes a new password. `context` has the words that someone would try for this user.
     pub async fn hash(self, password: &str, context: [String; 2]) -> Result<Vec<u8>, WeakPassword> {
+        let password = &*typed::passphrase(password);
         if !(MIN_CHARACTERS..=MAX_CHARACTERS).contains(&password.chars().count()) {
             return Err(WeakPassword::Length);
         }
@@ -53,7 +55,10 @@ impl Hasher {
     /// Takes as long for an empty `stored` as for a real hash, so that timing doesn't reveal who has an account.
     pub async fn verify(self, password: &str, stored: &[u8]) -> bool {
         let salt = stored.get(1..).and_then(<[u8]>::first_chunk).copied().unwrap_or_default();
-        self.run(password, move |password| encode(password, salt)).await.ct_eq(stored).into()
+        let encode_all = move |password: &str| -> Vec<_> {
+            typed::passphrase_forms(password).iter().map(|form| encode(form, salt)).collect()
+        };
+        self.run(password, encode_all).await.iter().any(|hash| hash.ct_eq(stored).into())
     }
 
     async fn run<T: Send + 'static>(self, password: &str, work: impl FnOnce(&str) -> T + Send + 'static) -> T {
@@ -87,6 +92,20 @@ mod tests {
         assert!(verify(&password, &stored).await);
         assert!(!verify(password.trim(), &stored).await && !verify(&password.to_uppercase(), &stored).await);
         assert!(!verify("", &[]).await);
+    }
+
+    #[tokio::test]
+    async fn accents_match_in_either_form() {
+        let forms = ["plinth gazébo wälrus", "plinth gaze\u{301}bo wa\u{308}lrus"];
+        for original in forms {
+            // The second hash is from a release that didn't normalize.
+            for stored in [hash(original).await.unwrap(), encode(original, [7; 16])] {
+                for entered in forms {
+                    assert!(Hasher::reserve(true).unwrap().verify(entered, &stored).await, "{original:?} {entered:?}");
+                }
+                assert!(!Hasher::reserve(true).unwrap().verify("plinth gazebo walrus", &stored).await);
+            }
+        }
     }
 
     #[tokio::test]

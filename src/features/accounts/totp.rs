@@ -27,7 +27,7 @@ pub fn verify(secret: &[u8], entered: &str, step: u64) -> Option<u64> {
 
 /// Removes the differences in how people type a code.
 pub fn normalize(code: &str) -> String {
-    code.replace([' ', '-'], "").to_ascii_uppercase()
+    code.chars().filter(char::is_ascii_alphanumeric).map(|c| c.to_ascii_uppercase()).collect()
 }
 
 /// Derives ten recovery codes. With 120 bits each, they need no slow hash.
@@ -59,6 +59,7 @@ mod tests {
         let secret = BASE32_NOPAD.encode(b"12345678901234567890").into_bytes();
         assert_eq!(code(&secret, 1_111_111_109 / 30).unwrap(), "081804");
         assert_eq!([0, 1, 2, 3].map(|step| verify(&secret, "287 082", step)), [Some(1), Some(1), Some(1), None]);
+        assert_eq!(verify(&secret, "\u{202a}287\u{a0}082\n", 1), Some(1));
         assert_eq!(code(b"", 1), None);
     }
 }

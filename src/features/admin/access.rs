@@ -6,7 +6,7 @@ use crate::mail::{self, console_url};
 use crate::{Options, edit_people};
 use quorumscale_cluster::WriteContext;
 use quorumscale_config::{duration, key};
-use quorumscale_policy::{user_meant_by, user_named};
+use quorumscale_policy::user_meant_by;
 use quorumscale_state::people::access::{self, AccessEdit, RequestStatus};
 use quorumscale_state::people::{self, PeopleEdit};
 use quorumscale_state::{Role, State as View, User, UserId};
@@ -23,7 +23,7 @@ const EMAIL_INTERVAL: Duration = Duration::from_secs(5 * 60);
 const MAX_GRANT: Duration = Duration::from_secs(365 * 24 * 60 * 60);
 
 fn parse_duration(text: &str) -> Result<Duration, OperationError> {
-    match duration::prometheus(text) {
+    match duration::any(text) {
         // The caller's error names the longest duration that it accepts.
         Err(duration::DurationError::Range) => Ok(Duration::MAX),
         parsed => parsed.map_err(|_| OperationError::bad_request(format!("{text:?} is not a duration such as 4h"))),
@@ -72,9 +72,7 @@ fn grantees(
     let listed: Vec<_> = policy.listed_in(group).filter_map(|it| user_meant_by(view, it)).map(|it| it.id).collect();
     let mut users = BTreeMap::new();
     for name in names {
-        let user = user_named(view, name).ok_or_else(|| {
-            OperationError::not_found(format!("no single user is named {name:?}: see \"quorumscale users list\""))
-        })?;
+        let user = view.find_user(name)?;
         let problem = if listed.contains(&user.id) {
             format!("the policy lists {name:?} in {group}, so the membership would not end: remove that entry first")
         } else if user.is_disabled() {
@@ -82,7 +80,7 @@ fn grantees(
         } else if by == Some(user.id) {
             format!("you cannot add yourself to {group} temporarily: ask another admin")
         } else {
-            users.insert(user.id, user.clone());
+            users.insert(user.id, User::clone(user));
             continue;
         };
         return Err(OperationError::conflict(problem));

@@ -32,7 +32,8 @@ pub async fn create(
     let user = principal.depends_on;
     // A user must not be able to outlast their offboarding with a key that has no owner.
     let inherits = owner.is_empty() && user.is_none() && principal.user(&options.cluster.view()).is_some();
-    let owner = if inherits { principal.owner.clone() } else { owner };
+    let owner =
+        if inherits { principal.owner.clone() } else { crate::users::label(&options.cluster.view(), &owner, false)? };
     let command = |key: &NewKey| {
         let expiration = Some(key.expiration(expiration, DEFAULT_LIFETIME));
         Command::CreateApiKey {

@@ -4,6 +4,7 @@ use crate::error_text::{scrub, scrub_value};
 use quorumscale_cluster::{MembershipError, Unavailable, WriteError};
 use quorumscale_limits::workers::WorkError;
 use quorumscale_policy::Diagnostic;
+use quorumscale_state::lookup::UserLookupError;
 use quorumscale_state::{NodeId, Refused, ServiceConflict, tagged_devices};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -76,7 +77,24 @@ impl From<WorkError> for OperationError {
     }
 }
 
+impl From<UserLookupError> for OperationError {
+    fn from(error: UserLookupError) -> Self {
+        match error {
+            UserLookupError::Unknown(_) => Self::not_found(error.to_string()),
+            UserLookupError::Ambiguous { .. } => Self::conflict(error.to_string()),
+        }
+    }
+}
+
 impl OperationError {
+    /// Converts a failed lookup for one of Headscale's operations, whose tools match on its words for an unknown user.
+    pub fn user_lookup(action: &str, error: UserLookupError) -> Self {
+        match error {
+            UserLookupError::Unknown(_) => Self::refused(action, &Refused::UserNotFound),
+            UserLookupError::Ambiguous { .. } => error.into(),
+        }
+    }
+
     /// Creates an error without a cause.
     pub fn new(kind: ErrorKind, detail: impl Into<String>) -> Self {
         let retry_after = (kind == ErrorKind::Unavailable).then_some(RETRY_AFTER_SECONDS);

@@ -52,7 +52,7 @@ formats! {
     }
     NodeName {"pattern": "^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$", "examples": ["laptop"]}
     Tag {"pattern": r"^tag:[A-Za-z][^\s\x00-\x1f\x7f-\x9f]*$", "examples": ["tag:server"]}
-    AuthId {"pattern": "^hskey-authreq-[0-9a-f]{24}$", "examples": ["hskey-authreq-0123456789abcdef01234567"]}
+    AuthId {"pattern": r"^\s*(https?://[a-z0-9.:/]+/)?(hskey-authreq-)?[0-9a-f]{24}\s*$", "examples": ["hskey-authreq-0123456789abcdef01234567"]}
     Role {"pattern": "^(admin|network-admin|auditor|read-only)?$", "examples": ["auditor"]}
     KeyOwner {"pattern": r"^[^\x00-\x1f\x7f-\x9f]*$", "maxLength": 64, "examples": ["backup script"]}
     Passphrase {"pattern": r"^[\s\S]{8,}$", "examples": ["four words and a number 7"]}
@@ -108,7 +108,9 @@ pub fn read_id<T: FromStr>(text: &str) -> Result<T, IdError> {
 
 /// Parses a tag.
 pub fn tag(text: &str) -> Result<quorumscale_state::Tag, OperationError> {
-    text.parse().map_err(|error| OperationError::bad_request("invalid tag").because(format!("{error}, got {text:?}")))
+    quorumscale_util::typed::visible(text)
+        .parse()
+        .map_err(|error| OperationError::bad_request("invalid tag").because(format!("{error}, got {text:?}")))
 }
 
 /// Go's zero time, which Headscale prints for "never set".

@@ -10,6 +10,7 @@ use quorumscale_state::outbox::{self, Delivery, Message, Topic};
 use quorumscale_state::people::PeopleEdit;
 use quorumscale_state::people::invites::{self, Invite, InviteEdit, NewInvite};
 use quorumscale_state::{RoleError, SecretHash, State as View, Time, User, key_parts};
+use quorumscale_util::{email, typed};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -21,7 +22,7 @@ const PURPOSE: &str = "user invitation";
 #[derive(Debug, Default, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct InviteRequest {
-    /// The user's name or email address. The user is created if necessary.
+    /// The user's name or email address, or their ID as in `#7`. The user is created if necessary.
     #[schemars(with = "crate::formats::UserName", length(min = 1))]
     pub name: String,
     /// Sets the user's email address.
@@ -123,6 +124,7 @@ pub fn all(options: &Options, view: &View) -> Vec<UserInvite> {
 
 /// Verifies the key in a link, and returns the invitation's ID and user.
 pub async fn open(options: &Options, text: &str) -> Result<(String, Arc<User>), OperationError> {
+    let text = &*typed::code(text, PREFIX).ok_or_else(gone)?;
     let (id, _) = text.strip_prefix(PREFIX).and_then(key_parts).ok_or_else(gone)?;
     let view = options.cluster.linearizable().await?;
     let invite = invites::get(&view, id, now(&options.cluster, &view)).map_err(|_| gone())?;
@@ -133,17 +135,18 @@ pub async fn open(options: &Options, text: &str) -> Result<(String, Arc<User>), 
 impl InviteRequest {
     fn check(&self, options: &Options, id: String) -> Result<NewInvite, OperationError> {
         let Self { name, email, role, reset, guest } = self;
-        if !email.is_empty() && !quorumscale_accounts::mail::is_address(email) {
-            return Err(OperationError::conflict(format!(
-                "{email:?} is not an email address: use the form bob@example.com"
-            )));
-        }
+        let email = (!email.is_empty()).then(|| email::parse(email)).transpose();
+        let email = email.map_err(|error| OperationError::conflict(error.to_string()))?.unwrap_or_default();
         let role = (!role.is_empty()).then(|| role.parse()).transpose();
         Ok(NewInvite {
-            name: if name.is_empty() { format!("invited-{id}") } else { name.clone() },
+            name: if name.is_empty() {
+                format!("invited-{id}")
+            } else {
+                users::label(&options.cluster.view(), &email::parse(name).unwrap_or_else(|_| name.clone()), *reset)?
+            },
             role: role.map_err(|error: RoleError| OperationError::conflict(error.to_string()))?,
             secret: seal(options, PURPOSE, random_hex::<32>().as_bytes())?,
-            email: email.clone(),
+            email,
             resets: *reset,
             is_guest: *guest,
             id,

@@ -122,17 +122,15 @@ fn registered(result: Result<Done, WriteError>) -> Result<NodeId, OperationError
     }
 }
 
-/// Returns the user to register a node for. Users from an identity provider can share a name.
+/// Returns the user to register a node for. If there is both a name and an ID, they must agree.
 fn find_user(view: &View, principal: &Principal, name: &str, id: Option<UserId>) -> Result<UserId, OperationError> {
     if let Some(member) = principal.member() {
         members::require_self(view, member, &id.unwrap_or(member).to_string())?;
         return members::require_self(view, member, name);
     }
-    let user = match id {
-        Some(id) => view.user(id).filter(|user| user.name == name),
-        None => view.user_by_name(name),
-    };
-    user.map(|user| user.id).ok_or_else(|| OperationError::refused("looking up user", &Refused::UserNotFound))
+    let reference = id.filter(|_| name.is_empty()).map_or_else(|| name.to_owned(), |id| format!("#{id}"));
+    let user = view.find_user_among(&reference, &|user| id.is_none_or(|id| user.id == id));
+    user.map(|user| user.id).map_err(|error| OperationError::user_lookup("looking up user", error))
 }
 
 /// Approves or rejects a pending SSH session or login.
@@ -180,7 +178,7 @@ pub fn find_own<'v>(
     if accounts::get(view, me.user.id).is_none() {
         return Err(OperationError::not_found("you have no built-in account: open the link that the client printed"));
     }
-    let id: AuthId = id.parse().map_err(|error| OperationError::bad_request("invalid auth id").because(error))?;
+    let id = AuthId::from_pasted(id).map_err(|error| OperationError::bad_request("invalid auth id").because(error))?;
     let is_own =
         |check: &&Arc<SshCheck>| view.node(check.source).is_some_and(|node| node.owner == Owner::User(me.user.id));
     let check = view.ssh_check(&id).filter(is_own);

@@ -5,10 +5,12 @@ use crate::auth::Principal;
 use crate::error::{OperationError, unexpected};
 use crate::{Options, edit_people, write};
 use quorumscale_cluster::WriteContext;
+use quorumscale_state::lookup::{UserLookupError, UserReference};
 use quorumscale_state::people::access::AccessEdit;
 use quorumscale_state::people::offboarding::Offboarding;
 use quorumscale_state::people::{PeopleEdit, person};
 use quorumscale_state::{Command, Done, Role, State as View, Time, User, UserAccess, UserId};
+use quorumscale_util::{email, typed};
 use std::sync::Arc;
 
 /// The profile of a new local user.
@@ -21,11 +23,17 @@ pub struct NewUser {
 
 pub async fn create(options: &Options, ctx: WriteContext, new: NewUser) -> Result<User, OperationError> {
     let NewUser { name, display_name, email, profile_pic_url } = new;
+    let (name, email) = (typed::visible(&name).into(), entered_email(&email));
     write_user(options, ctx, "creating user", Command::CreateUser { name, display_name, email, profile_pic_url }).await
 }
 
+/// Returns the address in the text that was entered for a new user. As in Headscale, that can be any text.
+pub fn entered_email(text: &str) -> String {
+    email::parse(text).unwrap_or_else(|_| typed::clean(text).into())
+}
+
 pub async fn rename(options: &Options, ctx: WriteContext, id: UserId, name: String) -> Result<User, OperationError> {
-    write_user(options, ctx, "renaming user", Command::RenameUser { id, name }).await
+    write_user(options, ctx, "renaming user", Command::RenameUser { id, name: typed::visible(&name).into() }).await
 }
 
 /// Renames a user, and replaces their name in the policy in the same change.
@@ -39,7 +47,7 @@ pub async fn rename_with_policy(
     const ACTION: &str = "renaming user";
     principal.require(&[Permission::ManagePolicy])?;
     crate::policy::refuse_in_file_mode(options)?;
-    let rename = PeopleEdit::Rename { user, name, author: ctx.author() };
+    let rename = PeopleEdit::Rename { user, name: typed::visible(&name).into(), author: ctx.author() };
     match edit_people(options, ctx, ACTION, rename).await? {
         Done::User(user) => Ok(user),
         other => Err(unexpected(ACTION, &other)),
@@ -152,4 +160,36 @@ async fn write_user(
 
 pub fn user(view: &View, id: UserId) -> Result<Arc<User>, OperationError> {
     view.user(id).cloned().ok_or_else(|| OperationError::not_found(format!("no user has the ID {id}")))
+}
+
+/// Like [`View::find_user`], for an operation that also accepts someone who is not a user yet.
+pub fn find_existing<'v>(view: &'v View, text: &str) -> Result<Option<&'v User>, OperationError> {
+    match view.find_user(text) {
+        Ok(user) => Ok(Some(user)),
+        Err(UserLookupError::Unknown(_)) => Ok(None),
+        Err(error) => Err(error.into()),
+    }
+}
+
+/// Returns the name or address by which the state machine finds the user that `text` refers to. Unless the user
+/// `must_exist`, the text can also be a new name.
+pub(crate) fn label(view: &View, text: &str, must_exist: bool) -> Result<String, OperationError> {
+    let name = typed::visible(text).into_owned();
+    let is_id = UserReference::parse(&name).is_id();
+    // A new name that is a number must not give access to the account with that ID.
+    let user = match find_existing(view, &if is_id || must_exist { name.clone() } else { format!("{name}@") })? {
+        Some(user) => user,
+        None if is_id => return Err(UserLookupError::Unknown(name).into()),
+        None => return Ok(name),
+    };
+    // The state machine prefers a local user's name, and wants the address of a provider's user.
+    let labels = if is_id && !user.provider_id.is_empty() { [&user.email, &user.name] } else { [&name, &user.name] };
+    let holder = |label: &str| view.user_by_name(label).or_else(|| view.find_user(&format!("{label}@")).ok());
+    let selects_user = |label: &&String| {
+        let is_own = label.eq_ignore_ascii_case(&user.name) || label.eq_ignore_ascii_case(&user.email);
+        is_own && holder(label).is_some_and(|holder| holder.id == user.id)
+    };
+    labels.into_iter().chain([&user.email]).find(selects_user).cloned().ok_or_else(|| {
+        OperationError::conflict(format!("another user has the name of user {}: rename one of them first", user.id))
+    })
 }

@@ -53,7 +53,8 @@ impl NewKey {
                 && BTreeSet::from_iter(secret.bytes()).len() >= MIN_DISTINCT_DIGITS
                 && SecretHash::of(secret).supplied_prefix() == *prefix
         };
-        let parts = text.trim().strip_prefix(start).and_then(key_parts).filter(is_generated);
+        let text = quorumscale_util::typed::key(text);
+        let parts = text.strip_prefix(start).and_then(key_parts).filter(is_generated);
         let (prefix, secret) =
             parts.ok_or_else(|| InvalidKey(start.trim_start_matches("hskey-").trim_end_matches('-')))?;
         Ok(Self { start, prefix: prefix.into(), secret: Sensitive::new(secret.into()), original: None })

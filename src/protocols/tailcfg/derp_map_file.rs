@@ -18,6 +18,7 @@
 //! | A region has no usable nodes | The region is removed. If no region is left, the last valid map from that file or URL stays in effect. |
 
 use crate::{DerpNode, DerpRegion};
+use quorumscale_util::yaml;
 use serde::Deserialize;
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -38,8 +39,8 @@ pub struct ParsedMap {
 pub enum ParseError {
     #[error("not a JSON DERP map: {0}")]
     Json(serde_json::Error),
-    #[error("not a YAML DERP map: {}", .0.render_with_formatter(&serde_saphyr::UserMessageFormatter))]
-    Yaml(Box<serde_saphyr::Error>),
+    #[error("not a YAML DERP map: {0}")]
+    Yaml(yaml::Error),
     #[error("not a DERP map: {0}")]
     Structure(serde_json::Error),
     #[error("must be a YAML map or JSON object with at least one entry under \"regions\"")]
@@ -113,17 +114,7 @@ pub fn yaml(text: &str) -> Result<ParsedMap, ParseError> {
         }
         _ => {}
     }
-    // Without this, the region code "no" (Norway) and the name "n" would be read as booleans. A snippet could
-    // contain a secret if the wrong file was given.
-    let options = serde_saphyr::options! {
-        strict_booleans: true,
-        with_snippet: false,
-        emit_comments: false,
-        // Aliases count each time that they are used.
-        budget: serde_saphyr::budget! { max_total_scalar_bytes: text.len() + (256 << 10) },
-    };
-    let value = serde_saphyr::from_str_with_options(text, options);
-    match value.map_err(|error| ParseError::Yaml(Box::new(error)))? {
+    match yaml::parse(text).map_err(ParseError::Yaml)?.into_json() {
         // The file is empty or has only comments.
         Value::Null => Ok(ParsedMap::default()),
         value => part(value),
@@ -286,6 +277,10 @@ fn normalize(value: Value) -> Result<Value, ParseError> {
         let name = name.to_lowercase();
         let value = match name.as_str() {
             "regionid" | "stunport" | "derpport" => integer(&name, &value)?.into(),
+            "latitude" | "longitude" => literal::<f64>(value),
+            "omitdefaultregions" | "avoid" | "nomeasurenohome" | "stunonly" | "insecurefortests" | "canport80" => {
+                literal::<bool>(value)
+            }
             _ => normalize(value)?,
         };
         Ok((name, value))
@@ -297,6 +292,11 @@ fn normalize(value: Value) -> Result<Value, ParseError> {
     })
 }
 
+/// Converts a number or a boolean that is text, such as `50.10` or `True`. Any other value stays as it is.
+fn literal<T: FromStr + Into<Value>>(value: Value) -> Value {
+    value.as_str().and_then(|text| text.to_ascii_lowercase().parse::<T>().ok()).map_or(value, Into::into)
+}
+
 fn integer(field: &str, value: &Value) -> Result<i64, ParseError> {
     let text = match value {
         Value::Null => return Ok(0),
@@ -304,5 +304,20 @@ fn integer(field: &str, value: &Value) -> Result<i64, ParseError> {
         other => other.to_string(),
     };
     let parsed = text.strip_suffix(".0").unwrap_or(&text).parse();
-    parsed.map_err(|_| ParseError::NotInteger { field: field.into(), value: value.to_string() })
+    let parsed = parsed.ok().or_else(|| yaml::integer(&text)?.try_into().ok());
+    parsed.ok_or_else(|| ParseError::NotInteger { field: field.into(), value: value.to_string() })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn unquoted_names_keep_their_spelling() {
+        let text = "regions:\n  900:\n    regioncode: 1.10\n    latitude: 50.10\n    \
+                    nodes: [{name: 1e3, hostname: a.example.com, stunonly: True}]\n";
+        let region = yaml(text).unwrap().regions.remove(&900).flatten().unwrap();
+        assert_eq!((region.region_code.as_str(), region.latitude), ("1.10", 50.1));
+        assert!(region.nodes[0].name == "1e3" && region.nodes[0].stun_only);
+    }
 }

@@ -138,14 +138,7 @@ fn parse(text: &str) -> Result<RecordsFile, RecordError> {
 }
 
 fn yaml(text: &str) -> Result<Value, RecordError> {
-    let options = serde_saphyr::options! {
-        strict_booleans: true,
-        with_snippet: false,
-        emit_comments: false,
-        budget: serde_saphyr::budget! { max_total_scalar_bytes: 2 * MAX_FILE as usize },
-    };
-    serde_saphyr::from_str_with_options(text, options)
-        .map_err(|error| RecordError::Json(error.render_with_formatter(&serde_saphyr::UserMessageFormatter)))
+    Ok(quorumscale_util::yaml::parse(text).map_err(|error| RecordError::Json(error.to_string()))?.into_json())
 }
 
 /// Keeps `settings` in sync with a records file until all receivers are dropped. If the file is empty, invalid or

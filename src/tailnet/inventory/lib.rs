@@ -30,7 +30,7 @@ const EXPIRING_WITHIN: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 /// The nodes that a caller may view, at one point in time.
 pub struct Inventory<'v> {
     pub view: &'v View,
-    member: Option<UserId>,
+    pub member: Option<UserId>,
     pub now: Time,
     latest_version: Option<ClientRelease>,
     /// The sorted IDs of the nodes that are public through Funnel.
@@ -64,14 +64,7 @@ impl<'v> Inventory<'v> {
 
     /// Looks up a node by its name, MagicDNS name or address.
     fn find(&self, name: &str) -> Option<&'v Node> {
-        let name = name.trim_end_matches('.').to_ascii_lowercase();
-        let node = match (name.parse(), name.split_once('.')) {
-            (Ok(address), _) => self.view.node_by_ip(address),
-            (_, Some((label, domain))) if domain.eq_ignore_ascii_case(self.view.base_domain()) => {
-                self.view.node_by_name(label)
-            }
-            _ => self.view.node_by_name(&name),
-        };
+        let node = self.view.find_node_by_name(name);
         node.map(Arc::as_ref).filter(|node| self.member.is_none_or(|user| node.owner == Owner::User(user)))
     }
 

@@ -150,7 +150,7 @@ pub use recording::{
 pub use source::SourceList;
 pub use ssh::{NO_RECORDER_URL, SshAnswer};
 pub use ssh_forwarding::Forwarding;
-pub use users::{user_meant_by, user_named};
+pub use users::user_meant_by;
 pub use view::{PolicyView, RulesId, ViewerClass};
 pub use wire_filter::{IngressAccess, PacketFilter};
 

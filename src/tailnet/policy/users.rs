@@ -54,11 +54,6 @@ impl UserToken {
     }
 }
 
-/// Returns the user who has a name now, with or without its trailing `@`.
-pub fn user_named<'s>(state: &'s State, name: &str) -> Option<&'s User> {
-    state.user(UserToken(name.into()).holder(state)?.id).map(AsRef::as_ref)
-}
-
 /// Returns the user that the active policy means by a name, who may have another name by now.
 pub fn user_meant_by<'s>(state: &'s State, name: &str) -> Option<&'s User> {
     state.user(UserToken(name.into()).resolve(state)?.id).map(AsRef::as_ref)

@@ -97,6 +97,8 @@ pub enum AuthIdError {
     /// The part after the prefix is not lowercase hex.
     #[error("auth ID has invalid characters: expected 24 lower-case hex digits after the prefix")]
     Digits,
+    #[error("the text has several auth IDs: specify one at a time")]
+    Several,
 }
 
 impl AuthId {
@@ -106,6 +108,20 @@ impl AuthId {
     pub fn generate() -> Self {
         let random: [u8; 12] = rand::random();
         Self(format!("{}{}", Self::PREFIX, hex::encode(random)))
+    }
+
+    /// Parses an ID that a person or a tool passes on. It can be part of a login URL or of the command on the login
+    /// page, and can lack its prefix, which is how Headplane sends it.
+    pub fn from_pasted(text: &str) -> Result<Self, AuthIdError> {
+        let text = quorumscale_util::typed::key(text).to_ascii_lowercase();
+        if text.matches(Self::PREFIX).count() > 1 {
+            return Err(AuthIdError::Several);
+        }
+        if let Some(code) = quorumscale_util::typed::code(&text, Self::PREFIX) {
+            return code.parse();
+        }
+        let digits = text.trim_end_matches('/').rsplit('/').next().unwrap_or_default();
+        format!("{}{digits}", Self::PREFIX).parse().map_err(|_| AuthIdError::Prefix)
     }
 
     /// Returns a value that sorts before every ID, for use as a range bound.

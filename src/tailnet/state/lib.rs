@@ -46,6 +46,7 @@ pub mod joining;
 mod lock;
 mod log_stream;
 mod login;
+pub mod lookup;
 pub mod managed;
 mod migrate;
 mod node;

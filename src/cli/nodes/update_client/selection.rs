@@ -1,13 +1,13 @@
 //! Selects the nodes to update.
 
 use super::report::{NodeReport, Outcome};
-use crate::cli::client::Client;
 use crate::cli::context::Context;
 use crate::cli::error::Error;
 use crate::cli::identifier::{self, Identifier};
-use crate::cli::nodes::lookup::id_of;
+use crate::cli::nodes::lookup::{NodeList, id_of};
+use crate::cli::users;
 use clap::Args;
-use quorumscale_api::route::{CURRENT_TAILNET, V2};
+use quorumscale_api::route::{CURRENT_TAILNET, V1, V2};
 use quorumscale_state::NodeId;
 use quorumscale_tailcfg::{ClientRelease, one_line};
 use serde::Deserialize;
@@ -25,7 +25,7 @@ pub(super) struct Selection {
     #[arg(long)]
     all: bool,
     /// Select only this user's nodes
-    #[arg(short, long, value_name = "string")]
+    #[arg(short, long, value_name = "string", value_parser = crate::cli::go_format::non_blank)]
     user: Option<String>,
     /// Select only nodes with this tag
     #[arg(short, long, value_name = "string")]
@@ -45,7 +45,6 @@ struct Device {
     id: String,
     /// The MagicDNS name.
     name: String,
-    user: String,
     #[serde(default)]
     tags: Vec<String>,
     os: String,
@@ -73,7 +72,7 @@ impl Selection {
         let has_filter = self.all || [&self.user, &self.tag, &self.os, &self.older_than].iter().any(|it| it.is_some());
         let devices = match (self.has_ids(), has_filter) {
             (true, false) => self.named(context).await?,
-            (false, true) => self.filtered(&context.client()?).await?,
+            (false, true) => self.filtered(context).await?,
             (true, true) => return Err(Error::message(format!("--identifier cannot be combined with {FILTERS}"))),
             (false, false) => return Err(Error::message(format!("select nodes with --identifier, or with {FILTERS}"))),
         };
@@ -92,7 +91,8 @@ impl Selection {
         Ok(devices)
     }
 
-    async fn filtered(&self, client: &Client) -> Result<Vec<Device>, Error> {
+    async fn filtered(&self, context: &Context<'_>) -> Result<Vec<Device>, Error> {
+        let client = context.client()?;
         let limit = self.older_than.as_ref().map(|text| {
             let invalid =
                 |()| Error::message(format!("invalid --older-than {text:?}: expected a version such as 1.102.0"));
@@ -100,10 +100,17 @@ impl Selection {
         });
         let limit = limit.transpose()?;
         let DeviceList { mut devices } = client.call("listing nodes", V2::listDevices.at([&CURRENT_TAILNET])).await?;
+        let owned = match &self.user {
+            Some(user) => owned_by(context, user).await?,
+            None => HashSet::new(),
+        };
+        let has_tag = |device: &Device, tag: &str| {
+            device.tags.iter().any(|own| own == tag || own.strip_prefix("tag:") == Some(tag))
+        };
         let filters: [(&str, &Option<String>, Matcher); 3] = [
-            ("user", &self.user, |device, user| device.user == user),
-            ("tag", &self.tag, |device, tag| device.tags.iter().any(|own| own == tag)),
-            ("operating system", &self.os, |device, os| device.os.eq_ignore_ascii_case(os)),
+            ("user", &self.user, &|device, _| owned.contains(&device.id)),
+            ("tag", &self.tag, &has_tag),
+            ("operating system", &self.os, &|device, os| device.os.eq_ignore_ascii_case(os)),
         ];
         let filters = filters.iter().filter_map(|(name, value, matches)| Some((name, value.as_deref()?, matches)));
         // A value that no node has is probably a typo.
@@ -124,7 +131,14 @@ impl Selection {
     }
 }
 
-type Matcher = fn(&Device, &str) -> bool;
+type Matcher<'a> = &'a dyn Fn(&Device, &str) -> bool;
+
+/// Returns the IDs of a user's nodes.
+async fn owned_by(context: &Context<'_>, user: &str) -> Result<HashSet<String>, Error> {
+    let listed = context.client()?.call("listing nodes", V1::listNodes.param("user", user)).await;
+    let NodeList { nodes } = users::explain_unknown(context, user, false, listed).await?;
+    Ok(nodes.into_iter().map(|node| node.id).collect())
+}
 
 impl Device {
     fn into_report(self, is_selected_by_version: bool) -> Result<NodeReport, Error> {

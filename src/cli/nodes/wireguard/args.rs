@@ -19,7 +19,7 @@ pub(in crate::cli::nodes) struct Add {
     /// Address that the peer listens on, as IP:PORT
     #[arg(long, value_name = "strings", value_parser = go_format::strings)]
     pub endpoint: Vec<Vec<String>>,
-    /// Name or ID of the user who owns the peer
+    /// ID, name or email address of the user who owns the peer
     #[arg(short, long, value_name = "string")]
     pub user: Option<String>,
     /// Tags to assign to the peer

@@ -1,6 +1,7 @@
 //! Reads a list of peers whose fields have the names of the flags.
 
 use quorumscale_api::types::error_text::few;
+use quorumscale_util::yaml;
 use serde_json::{Map, Value};
 
 const FIELDS: &str = "name, public-key, endpoint, user, tags, routes, masquerade-address, dns, jailed, country, \
@@ -36,15 +37,13 @@ pub(super) fn parse(text: &str) -> Result<Value, ListError> {
             Ok(document) => return Ok(document),
             Err(error) => error,
         };
-    // Without strict booleans, Norway's country code would be false.
-    let options = serde_saphyr::options! { strict_booleans: true, with_snippet: false, emit_comments: false };
-    serde_saphyr::from_str_with_options(text, options).map_err(|error| match error.location() {
+    yaml::parse(text).map(yaml::Node::into_json).map_err(|error| match error.position {
         _ if text.trim_start().starts_with(['{', '[']) => ListError::Syntax {
             line: json_error.line_display() as u64,
             column: json_error.column_display() as u64,
             reason: json_error.kind().to_string(),
         },
-        Some(at) => ListError::Syntax { line: at.line(), column: at.column(), reason: "not valid YAML".into() },
+        Some((line, column)) => ListError::Syntax { line, column, reason: "not valid YAML".into() },
         None => ListError::Format,
     })
 }
@@ -78,7 +77,10 @@ fn merge(
         match value {
             value if has_map(&value) => errors.push(FieldError::Nested(number, name)),
             Value::String(list) if field.is_array() => *field = list.split(',').map(str::trim).collect(),
-            Value::Number(digits) => *field = digits.to_string().into(),
+            Value::String(text) if field.is_boolean() => {
+                *field = text.to_ascii_lowercase().parse::<bool>().map_or(text.into(), Value::from);
+            }
+            literal @ (Value::Number(_) | Value::Bool(_)) if !field.is_boolean() => *field = literal.to_string().into(),
             other => *field = other,
         }
     }

@@ -2,6 +2,8 @@
 
 use super::types::ApplyProblem;
 use quorumscale_state::Role;
+use quorumscale_util::typed;
+use quorumscale_util::yaml;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use serde_saphyr::{Location, Spanned};
@@ -211,19 +213,21 @@ impl Document {
             let message = "the file is empty: to remove everything that \"apply\" has created, write {}".into();
             return Err(ApplyProblem { line: 1, message });
         }
-        let options = serde_saphyr::options! {
-            leading_zero_numbers_as_strings: true,
-            strict_booleans: true,
-            with_snippet: false,
-            emit_comments: false,
-            // Aliases count each time that they are used, so a small document cannot expand to a large one.
-            budget: serde_saphyr::budget! { max_total_scalar_bytes: text.len() + (256 << 10) },
+        let problem = |error: yaml::Error| ApplyProblem {
+            line: error.position.map_or(0, |(line, _)| line),
+            message: error.to_string(),
         };
-        let parsed: Result<Self, _> = serde_saphyr::from_str_with_options(text, options);
-        parsed.map_err(|error| ApplyProblem {
-            line: error.location().map_or(0, |at| at.line()),
-            message: error.render_with_formatter(&serde_saphyr::UserMessageFormatter),
-        })
+        let mut document: Self = yaml::deserialize(text).map_err(problem)?;
+        // A setting's type depends on its key, so its value comes from the tree that keeps each spelling.
+        let tree = yaml::parse(text).map_err(problem)?.into_json();
+        for (key, setting) in &mut document.settings {
+            setting.value = tree["settings"][key].clone();
+        }
+        for Spanned { value: user, .. } in &mut document.users {
+            user.name = typed::clean(&user.name).into();
+            user.email = user.email.as_deref().map(quorumscale_admin::users::entered_email);
+        }
+        Ok(document)
     }
 }
 
@@ -238,4 +242,23 @@ pub(super) fn unplaced<T>(value: T) -> Spanned<T> {
 
 pub(super) fn texts<T: ToString>(items: impl IntoIterator<Item = T>) -> Vec<String> {
     items.into_iter().map(|item| item.to_string()).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn unquoted_text_keeps_its_spelling() {
+        let text = "settings:\n  oidc: {client_id: 123456789012345678901, allowed_groups: [1.10]}\n\
+                    users: [{name: 1.10, display_name: 1e3, email: \"ann\u{200b}@example.com\"}]\n";
+        let Ok(Document { settings, users, .. }) = Document::parse(text) else { panic!("the file should be valid") };
+        let expected = serde_json::json!({"client_id": "123456789012345678901", "allowed_groups": ["1.10"]});
+        assert_eq!(settings["oidc"].value, expected);
+        let User { name, display_name, email, .. } = &users[0].value;
+        assert_eq!(
+            (&**name, display_name.as_deref(), email.as_deref()),
+            ("1.10", Some("1e3"), Some("ann@example.com"))
+        );
+    }
 }

@@ -11,8 +11,10 @@ use quorumscale_admin::auth::Permission::{Administer, ManageAuthKeys};
 use quorumscale_admin::auth_keys::check_description;
 use quorumscale_admin::{api_keys, auth_keys, formats};
 use quorumscale_operations::secret::NewKey;
+use quorumscale_state::lookup::{UserLookupError, UserReference};
 use quorumscale_state::managed::{self, Kind};
-use quorumscale_state::{ApiKey, Credential, Owner, PreAuthKey, State as View, Tag, Time, UserId};
+use quorumscale_state::{ApiKey, Credential, Owner, PreAuthKey, State as View, Tag, Time, User, UserId};
+use quorumscale_util::typed;
 use serde_json::{Value, json};
 use serde_saphyr::Spanned;
 use std::collections::BTreeSet;
@@ -160,10 +162,18 @@ fn auth_key(planner: &mut Planner<'_>, entry: &document::AuthKey, id: Option<&st
 /// Returns the user of an auth key. People choose their own names at an identity provider, so only their address counts.
 fn find_user(view: &View, name: &str, current: Option<&Owner>) -> Checked<UserId> {
     let current = if let Some(Owner::User(id)) = current { view.user(*id) } else { None };
-    let local = || view.user_by_name(name).filter(|user| user.provider_id.is_empty());
-    let by_address = || view.users().find(|user| !name.is_empty() && user.email.eq_ignore_ascii_case(name));
-    let user = current.filter(|user| user.name == name).or_else(local).or_else(by_address);
-    Ok(user.ok_or_else(|| format!("no local user is named {name:?}: add them to users, or use an email address"))?.id)
+    if let Some(user) = current.filter(|user| user.name == name) {
+        return Ok(user.id);
+    }
+    let has_address = |user: &User| user.email.eq_ignore_ascii_case(&typed::clean(name));
+    let is_id = UserReference::parse(name).is_id();
+    match view.find_user_among(name, &|user| user.provider_id.is_empty() || has_address(user) || is_id) {
+        Ok(user) => Ok(user.id),
+        Err(UserLookupError::Unknown(_)) => {
+            Err(format!("no local user is named {name:?}: add them to users, or use an email address").into())
+        }
+        Err(error) => Err(error.to_string().into()),
+    }
 }
 
 fn auth_key_deletion(id: &str) -> ApplyRequest {

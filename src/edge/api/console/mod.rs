@@ -261,8 +261,13 @@ async fn sign_in(
         let body = read_up_to(MAX_SIGN_IN, request).await?;
         let body: SignIn =
             serde_json::from_slice(&body).map_err(|error| OperationError::bad_request("signing in").because(error))?;
-        let SignedIn { cookie, text, lifetime, session } =
-            sessions::sign_in(&api.options, &api.authorizer.authenticator, body.key.trim(), &from).await?;
+        let SignedIn { cookie, text, lifetime, session } = sessions::sign_in(
+            &api.options,
+            &api.authorizer.authenticator,
+            &quorumscale_util::typed::key(&body.key),
+            &from,
+        )
+        .await?;
         let session = Json(render_session(&api.options, &session));
         Ok::<_, ApiError>(with_cookie(session, (cookie, &text), lifetime, api.options.has_tls, &headers))
     };

@@ -17,6 +17,7 @@ use quorumscale_admin::{api_keys, formats};
 use quorumscale_cluster::WriteContext;
 pub use quorumscale_operations::secret::NewKey;
 use quorumscale_state::{ApiKeyId, Refused, Role, Time, shown_part};
+use quorumscale_util::typed;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -112,7 +113,7 @@ pub fn checked_owner(owner: &str) -> Result<String, OperationError> {
         let expected = format!("expected at most {MAX_OWNER} characters on one line");
         return Err(invalid_field("owner", expected, owner));
     }
-    Ok(owner.trim().into())
+    Ok(typed::clean(owner).into())
 }
 
 /// Parses the `secret` of a new auth key or API key, unless it is empty.
@@ -220,7 +221,8 @@ async fn find(options: &Options, by_id: &str, prefix: &str) -> Result<ApiKeyId, 
         (false, false) => Err(OperationError::bad_request("must provide id or prefix")),
         (true, false) => Ok(number),
         (false, true) => {
-            let bare = shown_part(prefix.strip_prefix(KEY_START).unwrap_or(prefix));
+            let prefix = typed::key(prefix);
+            let bare = shown_part(prefix.strip_prefix(KEY_START).unwrap_or(&prefix));
             let view = options.cluster.linearizable().await?;
             let key = view.api_key_by_prefix(bare);
             key.map(|key| key.id).ok_or_else(|| OperationError::refused("getting api key", &Refused::ApiKeyNotFound))

@@ -156,8 +156,12 @@ async fn list(
             pre_auth_keys: own.map(|key| render::pre_auth_key(&view, key)).collect(),
         }));
     }
+    // Headscale's tools send an ID, which must not be taken for a name.
     let by_id = id::<UserId>("", &filter.user).ok().filter(|id| view.user(*id).is_some());
-    let wanted = by_id.or_else(|| view.user_by_name(&filter.user).map(|user| user.id));
+    let wanted = match by_id {
+        Some(id) => Some(id),
+        None => quorumscale_admin::users::find_existing(&view, &filter.user)?.map(|user| user.id),
+    };
     let belongs_to = |user: UserId, key: &PreAuthKey| key.owner == Owner::User(user) || key.note.creator == Some(user);
     let is_wanted = |key: &PreAuthKey| filter.user.is_empty() || wanted.is_some_and(|user| belongs_to(user, key));
     let keys = view.pre_auth_keys().filter(|key| is_wanted(key));
@@ -189,6 +193,7 @@ async fn destroy(
 
 /// Returns the ID of a full or masked key, or 0 if there is no such key.
 fn id_of(view: &View, key: &str) -> AuthKeyId {
+    let key = quorumscale_util::typed::key(key);
     let prefix = key.strip_prefix(KEY_START).map_or("", shown_part);
     view.pre_auth_key_by_prefix(prefix).map_or(AuthKeyId(0), |key| key.id)
 }

@@ -15,7 +15,7 @@ use quorumscale_admin::error::OperationError;
 use quorumscale_admin::nodes::routes;
 use quorumscale_admin::{formats, logins};
 use quorumscale_cluster::WriteContext;
-use quorumscale_state::{AuthId, NodeId, Refused, UserId};
+use quorumscale_state::{AuthId, NodeId, UserId};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -57,7 +57,7 @@ pub fn operations() -> Vec<Operation> {
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase")]
 struct Register {
-    /// The name of the user to register the node for. Omit it to keep the owner of a registered machine.
+    /// The ID, name or email address of the user to register the node for. Omit it to keep the owner of a registered machine.
     user: String,
     /// The node that keeps its owner. Required instead of `user` if the machine has several, or requests other tags.
     #[schemars(with = "formats::IdOrEmpty")]
@@ -65,7 +65,7 @@ struct Register {
     /// The user's ID, which selects one of several users with that name.
     #[schemars(with = "formats::IdOrEmpty")]
     user_id: String,
-    /// The last path segment of the node's login URL.
+    /// The node's login URL, or the ID at its end.
     #[schemars(with = "formats::AuthId", length(min = 1))]
     auth_id: String,
 }
@@ -74,10 +74,10 @@ struct Register {
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
 struct RegisterByKey {
-    /// The name of the user to register the node for.
+    /// The ID, name or email address of the user to register the node for.
     #[schemars(length(min = 1))]
     user: String,
-    /// The last path segment of the node's login URL.
+    /// The node's login URL, or the ID at its end.
     #[schemars(with = "formats::AuthId", length(min = 1))]
     key: String,
 }
@@ -85,7 +85,7 @@ struct RegisterByKey {
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase")]
 struct Decide {
-    /// The last path segment of the node's login URL.
+    /// The node's login URL, or the ID at its end.
     #[schemars(with = "formats::AuthId", length(min = 1))]
     auth_id: String,
 }
@@ -140,7 +140,7 @@ async fn register(
 }
 
 fn login_id(text: &str) -> Result<AuthId, OperationError> {
-    text.parse::<AuthId>().map_err(|error| OperationError::bad_request("registering node").because(error))
+    AuthId::from_pasted(text).map_err(|error| OperationError::bad_request("registering node").because(error))
 }
 
 fn registered(options: &Options, id: NodeId, effect: Option<String>) -> Result<Json<Registered>, OperationError> {
@@ -155,7 +155,7 @@ async fn decide(
     approve: bool,
 ) -> Result<Json<types::Empty>, OperationError> {
     let auth_id =
-        auth_id.parse::<AuthId>().map_err(|error| OperationError::bad_request("invalid auth_id").because(error))?;
+        AuthId::from_pasted(auth_id).map_err(|error| OperationError::bad_request("invalid auth_id").because(error))?;
     logins::decide(options, ctx, auth_id, approve).await?;
     Ok(Json(types::Empty {}))
 }
@@ -179,7 +179,7 @@ async fn reject(
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
 struct DebugCreate {
-    /// The name of a user.
+    /// The ID, name or email address of a user.
     #[schemars(length(min = 1))]
     user: String,
     /// The ID to assign to the login.
@@ -201,12 +201,10 @@ async fn debug_create(
 ) -> Result<Json<NodeAnswer>, OperationError> {
     const ACTION: &str = "creating debug node";
     let view = options.cluster.linearizable().await?;
-    let user = view
-        .user_by_name(&body.user)
-        .ok_or_else(|| OperationError::refused("looking up user", &Refused::UserNotFound))?;
+    let user = view.find_user(&body.user).map_err(|error| OperationError::user_lookup("looking up user", error))?;
     let announced =
         routes::parse(&body.routes).map_err(|error| OperationError::bad_request("parsing routes").because(error))?;
-    let id: AuthId = body.key.parse().map_err(|error| OperationError::bad_request(ACTION).because(error))?;
+    let id = AuthId::from_pasted(&body.key).map_err(|error| OperationError::bad_request(ACTION).because(error))?;
     let login = logins::start_fake(&options, ctx, id, body.name, announced).await?;
     let node = types::Node {
         available_routes: login.hostinfo.routable_ips.iter().map(ToString::to_string).collect(),

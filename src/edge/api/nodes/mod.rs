@@ -29,7 +29,7 @@ use quorumscale_admin::error::OperationError;
 use quorumscale_admin::formats;
 use quorumscale_admin::nodes::{self, health};
 use quorumscale_cluster::WriteContext;
-use quorumscale_state::{Expiry, NodeId, Owner, Refused, State as View, Tag, Time};
+use quorumscale_state::{Expiry, NodeId, Owner, State as View, Tag, Time};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -231,10 +231,9 @@ async fn list(
     let owner = match filter.user.as_str() {
         "" => None,
         name if name == quorumscale_state::tagged_devices().name => Some(None),
-        name => match view.user_by_name(name) {
-            Some(user) => Some(Some(user.id)),
-            None => return Err(OperationError::refused("listing nodes", &Refused::UserNotFound)),
-        },
+        name => {
+            Some(Some(view.find_user(name).map_err(|error| OperationError::user_lookup("listing nodes", error))?.id))
+        }
     };
     let wanted = |node: &quorumscale_state::Node| match (&owner, &node.owner) {
         (None, _) | (Some(None), Owner::Tags(_)) => true,

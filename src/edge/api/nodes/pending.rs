@@ -59,7 +59,7 @@ async fn list(
     Query(Filter { auth_id }): Query<Filter>,
     ReadState(view): ReadState,
 ) -> Result<Json<types::PendingAuthList>, OperationError> {
-    let wanted = auth_id.map(|text| text.parse::<AuthId>()).transpose();
+    let wanted = auth_id.map(|text| AuthId::from_pasted(&text)).transpose();
     let wanted = wanted.map_err(|error| OperationError::bad_request("invalid auth id").because(error))?;
     // A new node has no owner yet, so a member can see it only by presenting the ID from its login URL.
     let sees_all = principal.member().is_none();
@@ -76,7 +76,7 @@ async fn list(
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase")]
 struct Selector {
-    /// The last path segment of the login URL.
+    /// The login URL, or the ID at its end.
     #[schemars(with = "formats::AuthId", length(min = 1))]
     auth_id: String,
     /// The user for whom `effect` is described. Ignored for members, who approve logins as themselves.
@@ -118,7 +118,8 @@ async fn status(
     Query(Selector { auth_id, user_id }): Query<Selector>,
     ReadState(view): ReadState,
 ) -> Result<Json<AuthStatus>, OperationError> {
-    let id: AuthId = auth_id.parse().map_err(|error| OperationError::bad_request("invalid auth id").because(error))?;
+    let id =
+        AuthId::from_pasted(&auth_id).map_err(|error| OperationError::bad_request("invalid auth id").because(error))?;
     let Json(mut status) = status_of(&options, &view, &id, principal.member())?;
     if principal.member().is_none() && !user_id.is_empty() {
         status.effect = effect(&options, &view, &id, request::id("invalid user id", &user_id)?, Intent::Assign);

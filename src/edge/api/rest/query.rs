@@ -20,7 +20,7 @@ pub struct Query<T>(pub T);
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct UserParam {
-    /// Returns only resources that belong to this user.
+    /// Returns only resources that belong to the user with this ID, name or email address.
     pub user: String,
 }
 

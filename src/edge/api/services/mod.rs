@@ -135,6 +135,7 @@ impl Fields {
 
 /// Parses a service's name. The prefix is optional.
 pub(crate) fn parse_name(text: &str) -> Result<ServiceName, OperationError> {
+    let text = quorumscale_util::typed::clean(text);
     let prefix = if text.starts_with(ServiceName::PREFIX) { "" } else { ServiceName::PREFIX };
     format!("{prefix}{text}").parse().map_err(invalid)
 }

@@ -108,7 +108,7 @@ async fn removal_ends_both_kinds_of_membership() {
     let world = with_ops().await;
     for (body, text) in [
         (membership("alice", "7d"), "would not end"),
-        (membership("dave", "7d"), "no single user"),
+        (membership("dave", "7d"), "no user has the name"),
         (membership("bob", "400d"), "between 1s and 365d"),
         (json!({"group": "dev", "users": ["bob"], "duration": "7d"}), "the policy defines"),
     ] {

@@ -35,6 +35,7 @@ mod offboarding;
 mod openapi;
 mod policy;
 mod recordings;
+mod references;
 mod request_ids;
 mod requests;
 mod retries;

@@ -100,7 +100,7 @@ fn request_schemas_follow_their_types() {
     // Some generated clients take parameters by position.
     let parameters = document["paths"]["/api/v1/user"]["get"]["parameters"].as_array().unwrap();
     let names: Vec<_> = parameters.iter().map(|parameter| &parameter["name"]).collect();
-    assert_eq!(names, ["id", "name", "email", "stale"]);
+    assert_eq!(names, ["id", "user", "name", "email", "stale"]);
 }
 
 #[test]

@@ -45,7 +45,7 @@ async fn errors_are_capped_and_omit_secrets() {
     let (_, text) = response.problem();
     assert!(text.contains("and 1495 more") && text.contains("publicKey, routes"), "{text}");
     let (_, text) = world.error("POST", "/wireguard", json!({"peers": (1..=200).map(peer).collect::<Value>()})).await;
-    assert!(text.starts_with("peer \"vpn1\": there is no user") && text.ends_with("; and 195 more"), "{text}");
+    assert!(text.starts_with("peer \"vpn1\": no user has") && text.ends_with("; and 195 more"), "{text}");
 }
 
 #[tokio::test]

@@ -17,7 +17,9 @@ use quorumscale_admin::error::OperationError;
 use quorumscale_admin::formats;
 use quorumscale_admin::users::{self, NewUser};
 use quorumscale_cluster::WriteContext;
+use quorumscale_state::lookup::UserReference;
 use quorumscale_state::{User, UserId};
+use quorumscale_util::typed;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -26,7 +28,7 @@ use std::sync::Arc;
 pub fn operations() -> Vec<Operation> {
     vec![
         operation!(V1::listUsers, get, "/user", "Lists users", list)
-            .description("Only one filter applies, in this order of precedence: `name`, `email`, `id`."),
+            .description("Only one filter applies, in this order of precedence: `user`, `name`, `email`, `id`."),
         operation!(V1::searchUsers, get, "/user/search", "Searches users", search::search)
             .description("Returns one page of users, sorted by name, with their roles and numbers of nodes.")
             .needs(Permission::ReadTailnet),
@@ -95,6 +97,8 @@ struct Filter {
     /// Filters by ID.
     #[schemars(with = "formats::IdOrEmpty")]
     id: String,
+    /// Filters by anything that refers to a user: an ID, a name or an email address.
+    user: String,
     /// Filters by name.
     name: String,
     /// Filters by email address.
@@ -171,22 +175,24 @@ async fn destroy(
     Ok(Json(types::Empty {}))
 }
 
-/// Lists users. As in Headscale, only one filter applies, in this order of precedence: name, email, ID.
+/// Lists users. As in Headscale, only one filter applies, in this order of precedence: user, name, email, ID.
 async fn list(
     principal: Principal,
     Query(filter): Query<Filter>,
     ReadState(view): ReadState,
 ) -> Result<Json<UsersAnswer>, OperationError> {
-    let (name, email) = (filter.name.as_str(), filter.email.as_str());
+    let (name, email) = (typed::clean(&filter.name), typed::clean(&filter.email));
+    let reference = UserReference::parse(&filter.user);
     let by_id = match filter.id.as_str() {
         "" => None,
         text => Some(id::<UserId>("invalid id", text)?).filter(|id| id.0 != 0),
     };
-    let wanted = |user: &User| match (name, email, by_id) {
+    let wanted = |user: &User| match (filter.name.as_str(), filter.email.as_str(), by_id) {
+        _ if !filter.user.is_empty() => reference.matches(user),
         ("", "", None) => true,
         ("", "", Some(id)) => user.id == id,
-        ("", email, _) => user.email.eq_ignore_ascii_case(email),
-        (name, ..) => user.name == name,
+        ("", ..) => !email.is_empty() && typed::clean(&user.email).eq_ignore_ascii_case(&email),
+        _ => typed::visible(&user.name) == name,
     };
     let is_shown = |user: &User| principal.member().is_none_or(|member| user.id == member);
     let users = view.users().filter(|user| is_shown(user) && wanted(user)).map(|user| render::user(user)).collect();

@@ -42,7 +42,8 @@ pub(super) struct AuthKey {
 impl AuthKey {
     /// Parses a key sent by a client.
     pub fn parse(text: &AuthKeyText) -> Result<Self, AuthKeyError> {
-        let text = text.trim();
+        let pasted = quorumscale_util::typed::key(text);
+        let text = pasted.as_str();
         if text.starts_with("hskey-client-") {
             return Err(AuthKeyError::ClientSecret);
         }

@@ -47,7 +47,7 @@ use quorumscale_netmap::{Hub, PingOutcome, StreamOptions};
 use quorumscale_policy::{CompiledPolicies, PolicyView};
 #[allow(clippy::disallowed_types, reason = "serves cluster operators")]
 use quorumscale_state::tailnets::AcrossTailnets;
-use quorumscale_state::{Node, NodeId, State};
+use quorumscale_state::{Node, State};
 use quorumscale_tailcfg::DerpMap;
 use serde_json::{Map, Value, json};
 use std::collections::HashMap;
@@ -184,10 +184,7 @@ impl NodeQuery {
         let Some(name) = query.get("node") else {
             return Ok(Self { nodes: view.nodes().take(SHOWN_NODES).cloned().collect(), is_named: false });
         };
-        let by_id = name.parse::<NodeId>().ok().and_then(|id| view.node(id));
-        let by_ip = || name.parse().ok().and_then(|ip| view.node_by_ip(ip));
-        let node = by_id.or_else(by_ip).or_else(|| view.node_by_name(name));
-        let node = node.ok_or_else(|| Unknown::Node(name.clone()))?;
+        let node = view.find_node(name).ok_or_else(|| Unknown::Node(name.clone()))?;
         Ok(Self { nodes: vec![node.clone()], is_named: true })
     }
 

@@ -4,13 +4,13 @@ mod oauth;
 mod transport;
 
 use data_encoding::BASE64;
+use lettre::Message;
 use lettre::message::Mailbox;
 use lettre::message::header::ContentType;
 use lettre::transport::smtp::authentication::Mechanism;
 use lettre::transport::smtp::client::AsyncSmtpConnection as Session;
 use lettre::transport::smtp::commands::Starttls;
 use lettre::transport::smtp::extension::ClientId;
-use lettre::{Address, Message};
 pub use oauth::OauthClient;
 use quorumscale_limits::workers::Workers;
 use quorumscale_util::outbound::Outbound;
@@ -73,10 +73,6 @@ pub enum Fault {
     Unknown,
     /// The message can never be delivered.
     Message,
-}
-
-pub fn is_address(text: &str) -> bool {
-    text.parse::<Address>().is_ok()
 }
 
 impl Mailer {

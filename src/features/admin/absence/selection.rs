@@ -4,6 +4,7 @@ use crate::Options;
 use crate::error::OperationError;
 use quorumscale_config::key;
 use quorumscale_settings::Changes;
+use quorumscale_state::lookup::UserLookupError;
 use quorumscale_state::setting_references::{id_of, to_node, to_user};
 use quorumscale_state::{Node, NodeId, Owner, State as View, Tag, UserId};
 use std::collections::BTreeSet;
@@ -26,7 +27,7 @@ impl Selection {
     pub fn of_nodes(view: &View, names: &[String]) -> Self {
         let mut all = Self::default();
         for name in names {
-            let node = id_of(name).map_or_else(|| view.node_by_name(&name.to_lowercase()), |id| view.node(NodeId(id)));
+            let node = id_of(name).map_or_else(|| view.find_node_by_name(name), |id| view.node(NodeId(id)));
             match (name.parse(), node.filter(|node| node.wireguard.is_none())) {
                 (Ok(tag), _) => _ = all.tags.insert(tag),
                 (_, Some(node)) => _ = all.nodes.insert(node.id),
@@ -58,19 +59,17 @@ impl Selection {
     pub fn of_owners(view: &View, names: &[String]) -> Self {
         let mut all = Self::default();
         for name in names {
-            let by_id = |id| view.user(UserId(id)).map(AsRef::as_ref);
-            match name
-                .parse()
-                .map_err(|_| id_of(name).map_or_else(|| quorumscale_policy::user_named(view, name), by_id))
-            {
+            let reference = id_of(name).map_or_else(|| name.clone(), |id| format!("#{id}"));
+            match name.parse().map_err(|_| view.find_user(&reference)) {
                 _ if name == ALL_USERS => all.has_all_users = true,
                 Ok(tag) => _ = all.tags.insert(tag),
-                Err(Some(user)) => _ = all.users.insert(user.id),
-                Err(None) => {
+                Err(Ok(user)) => _ = all.users.insert(user.id),
+                Err(Err(UserLookupError::Unknown(_))) => {
                     all.problem = Some(format!(
                         "{OWNERS}: no single user is named {name:?}: remove it, or use a user, a tag or autogroup:member"
                     ))
                 }
+                Err(Err(error)) => all.problem = Some(format!("{OWNERS}: {error}")),
             }
         }
         all
@@ -115,7 +114,6 @@ impl Selection {
 
 /// Adds the IDs to the names in new settings, and refuses names that don't exist.
 pub(crate) async fn resolve_names(options: &Options, changes: &Changes) -> Result<Changes, OperationError> {
-    check_emails(changes)?;
     if [NODES, OWNERS].into_iter().all(|key| list(changes, key).is_empty()) {
         return Ok(changes.clone());
     }
@@ -126,7 +124,6 @@ pub(crate) async fn resolve_names(options: &Options, changes: &Changes) -> Resul
 
 /// Like `resolve_names`, for the names in `view` and the tags that `is_defined` accepts.
 pub fn with_ids(view: &View, changes: &Changes, is_defined: &dyn Fn(&Tag) -> bool) -> Result<Changes, OperationError> {
-    check_emails(changes)?;
     let (nodes, owners) = (list(changes, NODES), list(changes, OWNERS));
     let mut changes = changes.clone();
     for (key, selection) in [(NODES, Selection::of_nodes(view, &nodes)), (OWNERS, Selection::of_owners(view, &owners))]
@@ -138,16 +135,6 @@ pub fn with_ids(view: &View, changes: &Changes, is_defined: &dyn Fn(&Tag) -> boo
 
 fn list(changes: &Changes, key: &str) -> Vec<String> {
     changes.value(key).and_then(|it| serde_json::from_value(it.clone()).ok()).unwrap_or_default()
-}
-
-fn check_emails(changes: &Changes) -> Result<(), OperationError> {
-    let emails = list(changes, key::NODE_OFFLINE_ALERTS_EMAILS.name());
-    match emails.iter().find(|text| !quorumscale_accounts::mail::is_address(text)) {
-        Some(text) => {
-            Err(OperationError::conflict(format!("{text:?} is not an email address: separate addresses with commas")))
-        }
-        None => Ok(()),
-    }
 }
 
 #[cfg(test)]

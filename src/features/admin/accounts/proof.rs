@@ -8,6 +8,7 @@ use quorumscale_accounts::totp;
 use quorumscale_state::people::accounts::{self, Account, Proof, SecondFactor, totp_step};
 use quorumscale_state::people::throttle::Attempt;
 use quorumscale_state::{SecretHash, State as View, User};
+use quorumscale_util::typed;
 use schemars::JsonSchema;
 use serde::Deserialize;
 use std::net::IpAddr;
@@ -56,8 +57,9 @@ impl Credentials {
     }
 
     fn named<'v>(&self, view: &'v View) -> Option<(&'v User, &'v Account)> {
-        let name = Some(self.name.trim()).filter(|name| !name.is_empty())?;
-        let is_named = |user: &User| [&user.name, &user.email].iter().any(|label| label.eq_ignore_ascii_case(name));
+        let name = Some(typed::clean(&self.name)).filter(|name| !name.is_empty())?;
+        let is_named =
+            |user: &User| [&user.name, &user.email].iter().any(|label| typed::clean(label).eq_ignore_ascii_case(&name));
         // A user from an identity provider can take a local user's name, which must not lock that user out.
         accounts::all(view)
             .filter(|(user, _)| is_named(user))
@@ -86,8 +88,9 @@ impl Credentials {
     ) -> Result<Verdict, OperationError> {
         let token = found.map(|(_, account)| SecretHash::of(&browser_token(options, account)));
         let is_known = token == Some(SecretHash::of(&self.browser));
-        let attempt =
-            Attempt { name: &self.name, address: ip, known_browser: is_known.then_some(self.browser.as_str()) };
+        // All spellings of a name must share its limits.
+        let name = typed::clean(&self.name);
+        let attempt = Attempt { name: &name, address: ip, known_browser: is_known.then_some(self.browser.as_str()) };
         let (buckets, hasher) = attempts::admit(options, &attempt).await?;
         let sealed = found.and_then(|(_, account)| account.password.as_deref());
         let stored = sealed.and_then(|sealed| options.cluster.unseal(PASSWORD, sealed)).unwrap_or_default();

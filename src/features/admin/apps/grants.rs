@@ -5,7 +5,7 @@ use crate::error::OperationError;
 use crate::policy::groups::{changes_meanings, entry_for};
 use crate::policy::validation;
 use jsonc_parser::cst::{CstArray, CstInputValue, CstNode, CstObject, CstObjectProp, CstRootNode};
-use quorumscale_policy::{PolicyView, user_meant_by, user_named};
+use quorumscale_policy::{PolicyView, user_meant_by};
 use quorumscale_state::State as View;
 use quorumscale_state::apps::AppName;
 use serde_json::json;
@@ -135,15 +135,18 @@ impl Change {
 
 /// Returns the entry of `src` for a user's name or address. Groups and other aliases stay as they are.
 fn entry(view: &View, text: &str) -> Result<String, OperationError> {
-    match user_named(view, text) {
-        _ if text == "*" || text.contains(':') => Ok(text.into()),
+    if text == "*" || text.contains(':') {
+        return Ok(text.into());
+    }
+    let text = &crate::users::entered_email(text);
+    match crate::users::find_existing(view, text)? {
         Some(user) => entry_for(view, user).ok_or_else(|| {
             OperationError::conflict(format!(
                 "{text:?} refers to another user in the policy: see \"quorumscale policy namesakes\""
             ))
         }),
         // The person can be invited, or log in, later.
-        None if quorumscale_accounts::mail::is_address(text) => Ok(text.into()),
+        None if quorumscale_util::email::is_address(text) => Ok(text.into()),
         None => Err(OperationError::conflict(format!(
             "no single user is named {text:?}: use a name from \"quorumscale users list\", an email address or group:NAME"
         ))),
@@ -153,7 +156,7 @@ fn entry(view: &View, text: &str) -> Result<String, OperationError> {
 /// Returns true if an entry of `src` is the given text, or means the user who has that name.
 fn is_same(view: &View, text: &str, source: &str) -> bool {
     let is_user = source.contains('@') && !source.contains(':');
-    let users = || user_named(view, text).zip(user_meant_by(view, source));
+    let users = || view.find_user(text).ok().zip(user_meant_by(view, source));
     text == source || is_user && users().is_some_and(|(named, meant)| named.id == meant.id)
 }
 

@@ -19,6 +19,7 @@ use quorumscale_policy::{Budget, CompiledPolicies, PolicyView};
 use quorumscale_state::apps::{self, AppEdit, AppName, PolicyEdit, PutApp};
 use quorumscale_state::people::PeopleEdit;
 use quorumscale_state::{Caller, Command, Missing, Refused, State as View, UserId, policy_names};
+use quorumscale_util::typed;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -26,7 +27,8 @@ const MAX_ATTEMPTS: usize = 10;
 const SAVING: &str = "saving the application";
 
 pub fn find<'v>(view: &'v View, name: &str) -> Result<&'v Arc<apps::App>, OperationError> {
-    apps::by_name(view, name).ok_or_else(|| OperationError::not_found(Missing::App(format!("{name:.100}")).to_string()))
+    apps::by_name(view, &typed::clean(name))
+        .ok_or_else(|| OperationError::not_found(Missing::App(format!("{name:.100}")).to_string()))
 }
 
 /// Creates an application, or changes the one that is named `existing`. Its grants are saved in the same command.
@@ -182,5 +184,5 @@ pub async fn set_guest(
 
 /// Parses the name of a new application.
 pub fn parse_name(text: &str) -> Result<AppName, OperationError> {
-    text.parse().map_err(|error: apps::AppError| OperationError::conflict(error.to_string()))
+    typed::clean(text).parse().map_err(|error: apps::AppError| OperationError::conflict(error.to_string()))
 }

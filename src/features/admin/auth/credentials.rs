@@ -2,6 +2,7 @@
 
 use quorumscale_state::{SecretHash, key_parts};
 use quorumscale_util::sensitive::Sensitive;
+use quorumscale_util::typed;
 
 /// An API key from a request.
 pub struct PresentedKey {
@@ -14,6 +15,7 @@ pub struct PresentedKey {
 impl PresentedKey {
     /// Parses an API key. Returns `None` if the text is malformed.
     pub fn parse(text: &str) -> Option<Self> {
+        let text = typed::key(text);
         let (prefix, secret) = match text.strip_prefix(crate::api_keys::KEY_START) {
             Some(rest) => key_parts(rest)?,
             None => {
@@ -42,7 +44,8 @@ pub struct ClientSecret {
 impl ClientSecret {
     /// Parses a client secret, ignoring the `?` and attributes that Tailscale's tools may append.
     pub fn parse(text: &str) -> Option<Self> {
-        let text = text.split_once('?').map_or(text, |(secret, _)| secret);
+        let text = typed::key(text);
+        let text = text.split('?').next()?;
         let rest = text.strip_prefix(CLIENT_PREFIX).or_else(|| text.strip_prefix(TAILSCALE_CLIENT_PREFIX))?;
         let (id, secret) = key_parts(rest)?;
         Some(Self { id: id.into(), hash: SecretHash::of(secret), secret: Sensitive::new(secret.to_owned()) })

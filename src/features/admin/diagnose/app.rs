@@ -2,8 +2,9 @@
 
 use super::types::{DiagnosedEnd, Diagnosis, Finding, FindingCode, FindingStatus, Reachability, Stage};
 use crate::error::OperationError;
-use quorumscale_policy::{AppDenied, PolicyView, namesake_warning, user_named};
+use quorumscale_policy::{AppDenied, PolicyView, namesake_warning};
 use quorumscale_state::apps::{self, App, AppName};
+use quorumscale_state::lookup::UserLookupError;
 use quorumscale_state::{State as View, User, UserId, people, policy_names};
 
 /// A member learns nothing about other users, about targets, or about applications that they may not open.
@@ -14,7 +15,10 @@ pub(super) fn diagnose(
     source: &str,
     name: &AppName,
 ) -> Result<Diagnosis, OperationError> {
-    let user = user_named(view, source).filter(|user| member.is_none_or(|id| user.id == id)).ok_or_else(|| {
+    let user = view.find_user_among(source, &|user| member.is_none_or(|id| user.id == id)).map_err(|error| {
+        if matches!(error, UserLookupError::Ambiguous { .. }) {
+            return error.into();
+        }
         let fix = if member.is_some() { "use your own name" } else { "see \"quorumscale users list\"" };
         OperationError::not_found(format!(
             "only users open applications, and {:?} is not one: {fix}",

@@ -4,7 +4,7 @@ use super::context::Context;
 use super::types::{DiagnosedEnd, Finding, FindingCode, HopRole, Stage};
 use ipnet::IpNet;
 use quorumscale_config::edit_distance;
-use quorumscale_state::{DnsName, Node, NodeId, RecordData, Service, ServiceName, State, trash};
+use quorumscale_state::{DnsName, Node, RecordData, Service, ServiceName, State, trash};
 use quorumscale_tailcfg::CapVer;
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -64,15 +64,6 @@ impl Destination {
     }
 }
 
-/// Finds a node by its ID, address, name or MagicDNS name.
-pub fn find_node<'s>(view: &'s State, text: &str) -> Option<&'s Arc<Node>> {
-    if let Ok(address) = text.parse() {
-        return view.node_by_ip(address);
-    }
-    let by_id = text.parse::<NodeId>().ok().and_then(|id| view.node(id));
-    by_id.or_else(|| view.node_by_name(label(view, &text.to_ascii_lowercase())))
-}
-
 /// Removes the base domain from a name.
 fn label<'n>(view: &State, name: &'n str) -> &'n str {
     let name = name.strip_suffix('.').unwrap_or(name);
@@ -108,8 +99,7 @@ pub fn resolve(context: &Context, host: &str) -> Result<Destination, Finding> {
     let name = host.parse::<DnsName>().and_then(|name| name.qualified(view.base_domain())).ok();
     let name = name.as_ref().and_then(|name| view.dns().canonical(name));
     let canonical = name.map_or(host, DnsName::as_str);
-    if let Some(node) =
-        find_node(view, host).or_else(|| find_node(view, canonical)).filter(|node| context.may_name(node))
+    if let Some(node) = view.find_node(host).or_else(|| view.find_node(canonical)).filter(|node| context.may_name(node))
     {
         let address = common_address(context, node.addresses()).ok_or_else(|| no_address(context, &node.given_name))?;
         return Ok(at_address(context, address));

@@ -81,7 +81,7 @@ pub async fn run(
     let question = Question::parse(&request.destination, &request.protocol)?;
     let member = principal.member();
     let source = find_source(&view, &request.source, member)?;
-    if destination::find_node(&view, &question.host).is_some_and(|node| node.id == source.id) {
+    if view.find_node(&question.host).is_some_and(|node| node.id == source.id) {
         let name = &source.given_name;
         return Err(OperationError::bad_request(format!(
             "{name} is both the source and the destination: name another node"
@@ -115,7 +115,7 @@ fn find_source(view: &View, name: &str, member: Option<UserId>) -> Result<Arc<No
     if name.is_empty() || name.len() > MAX_NAME {
         return Err(OperationError::bad_request("the source must be the name, ID or address of a node"));
     }
-    let node = destination::find_node(view, name).filter(|node| member.is_none_or(|id| node.owner == Owner::User(id)));
+    let node = view.find_node(name).filter(|node| member.is_none_or(|id| node.owner == Owner::User(id)));
     node.cloned().ok_or_else(|| {
         OperationError::not_found(match member {
             Some(_) => format!("none of your nodes has the name, ID or address {name:?}: choose one of your own"),

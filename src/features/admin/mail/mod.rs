@@ -5,11 +5,12 @@ pub mod delivery;
 use crate::Options;
 use crate::error::{ErrorKind, OperationError};
 use crate::secret::{random_hex, seal};
-use quorumscale_accounts::mail::{Letter, Mailer, OauthClient, Security, is_address};
+use quorumscale_accounts::mail::{Letter, Mailer, OauthClient, Security};
 use quorumscale_config::key;
 use quorumscale_state::outbox::{self, Delivery, Message, OutboxEdit, Topic};
 use quorumscale_state::{Caller, Command, User};
 use quorumscale_util::boxed;
+use quorumscale_util::email;
 use std::time::Duration;
 
 const PURPOSE: &str = "email";
@@ -80,9 +81,7 @@ pub async fn send_or_fail(options: &Options, messages: Vec<Message>) -> Result<(
 pub async fn send_test(options: &Options, to: &str) -> Result<(), OperationError> {
     /// Less than the timeouts of the console and the CLI.
     const TIMEOUT: Duration = Duration::from_secs(12);
-    if !is_address(to) {
-        return Err(OperationError::bad_request(format!("{to:?} is not an email address such as alice@example.com")));
-    }
+    let to = &email::parse(to).map_err(|error| OperationError::bad_request(error.to_string()))?;
     options.cluster.linearizable().await?;
     let mailer = mailer(options)
         .ok_or_else(|| OperationError::conflict("email is not set up: set smtp.host and smtp.from in the settings"))?;

@@ -6,10 +6,11 @@ use super::{reapplying, refuse_if_external, replacement, save_edit};
 use crate::Options;
 use crate::auth::Principal;
 use crate::error::OperationError;
+use crate::users::{entered_email, find_existing};
 use jsonc_parser::cst::{CstArray, CstRootNode};
 use quorumscale_cluster::WriteContext;
 use quorumscale_config::key;
-use quorumscale_policy::{user_meant_by, user_named};
+use quorumscale_policy::user_meant_by;
 use quorumscale_state::apps::AppName;
 use quorumscale_state::people::access::RequestStatus;
 use quorumscale_state::people::{access, directory};
@@ -68,7 +69,7 @@ struct Plan {
 
 /// Returns a group's name with its prefix.
 pub fn full_name(name: &str) -> String {
-    format!("group:{}", name.trim_start_matches("group:"))
+    format!("group:{}", quorumscale_util::typed::clean(name).trim_start_matches("group:"))
 }
 
 pub fn all(options: &Options, view: &View) -> Groups {
@@ -151,7 +152,8 @@ async fn edit_policy(
         let GroupChanged { removed, ended, .. } = &plan.changed;
         let mut leaving = change.into_iter().flat_map(|change| &change.remove);
         if let Some(text) = leaving.find(|text| !removed.contains(text) && !ended.contains(text)) {
-            let entry = user_named(view, text).and_then(|user| entry_for(view, user)).unwrap_or_else(|| text.clone());
+            let entry =
+                view.find_user(text).ok().and_then(|user| entry_for(view, user)).unwrap_or_else(|| text.clone());
             return Err(OperationError::conflict(format!(
                 "{name} does not list {entry:?}, who is not a temporary member either: see \"quorumscale groups list\""
             )));
@@ -182,7 +184,11 @@ fn plan(
     let temporary: Vec<_> = access::requests(view).filter(|(_, it)| it.group == name && is_due(it)).collect();
     let mut requests = BTreeSet::new();
     for named in change.into_iter().flat_map(|change| &change.remove) {
-        let id = user_named(view, named).map(|user| user.id);
+        let id = match view.find_user(named) {
+            Ok(user) => Some(user.id),
+            // The policy's own entry for a shared name is not ambiguous.
+            Err(_) => user_meant_by(view, named).map(|user| user.id).filter(|_| changed.removed.contains(named)),
+        };
         let own: Vec<_> = temporary.iter().filter(|(user, _)| Some(user.id) == id).map(|(_, it)| it.id).collect();
         if !own.is_empty() {
             changed.ended.push(named.clone());
@@ -273,7 +279,7 @@ impl GroupChange {
         for text in &self.remove {
             // An entry that is given as the policy spells it can mean someone other than the name's holder.
             let is_entry = entries.iter().any(|(entry, _)| entry == text);
-            let user = if is_entry { user_meant_by(view, text) } else { user_named(view, text) };
+            let user = if is_entry { user_meant_by(view, text) } else { find_existing(view, text)? };
             if listed.contains(&member(user, text)) {
                 removed.insert(member(user, text));
                 changed.removed.push(text.clone());
@@ -285,7 +291,8 @@ impl GroupChange {
                 element.remove();
             }
         }
-        for text in &self.add {
+        for text in self.add.iter().map(|text| entered_email(text)) {
+            let text = &text;
             let unknown = || {
                 OperationError::not_found(format!("no single user is named {text:?}: see \"quorumscale users list\""))
             };
@@ -294,11 +301,11 @@ impl GroupChange {
                     "{text:?} refers to another user in the policy: see \"quorumscale policy namesakes\""
                 ))
             };
-            let user = user_named(view, text);
+            let user = find_existing(view, text)?;
             let entry = match user {
                 Some(user) => entry_for(view, user).ok_or_else(is_bound)?,
                 None if user_meant_by(view, text).is_some() => return Err(is_bound()),
-                None => quorumscale_accounts::mail::is_address(text).then(|| text.clone()).ok_or_else(unknown)?,
+                None => quorumscale_util::email::is_address(text).then(|| text.clone()).ok_or_else(unknown)?,
             };
             if listed.insert(member(user, text)) {
                 list.append(entry.into());

@@ -25,7 +25,7 @@ pub struct PeerDescription {
     public_key: String,
     /// The addresses that the peer listens on, as IP:PORT.
     endpoints: Vec<String>,
-    /// The name or ID of the owner. Omit it for a tagged peer.
+    /// The ID, name or email address of the owner. Omit it for a tagged peer.
     user: String,
     /// The peer's tags. Omit them if `user` is set.
     tags: Vec<String>,
@@ -64,8 +64,8 @@ pub enum PeerError {
     Tag { text: String, source: <Tag as FromStr>::Err },
     #[error("the policy does not define {0}: add it to tagOwners")]
     UndefinedTag(Tag),
-    #[error("there is no user {0:?}: see \"quorumscale users list\"")]
-    UnknownUser(String),
+    #[error(transparent)]
+    User(#[from] quorumscale_state::lookup::UserLookupError),
     #[error("there is no node {0:?}: see \"quorumscale nodes list\"")]
     UnknownNode(String),
     #[error("{0:?} conflicts with another masquerade address of the same IP family: use NODE=IP to set one per client")]
@@ -123,10 +123,7 @@ impl PeerDescription {
         match (self.user.as_str(), &self.tags[..]) {
             ("", [_, ..]) => self.tags.iter().map(tag).collect::<Result<_, _>>().map(Owner::Tags),
             ("", []) | (_, [_, ..]) => Err(PeerError::Owner),
-            (name, []) => match view.user_by_name(name).or_else(|| view.user(name.parse().ok()?)) {
-                Some(user) => Ok(Owner::User(user.id)),
-                None => Err(PeerError::UnknownUser(name.into())),
-            },
+            (name, []) => Ok(Owner::User(view.find_user(name)?.id)),
         }
     }
 
@@ -137,7 +134,7 @@ impl PeerDescription {
             let (masquerade, source) = match text.split_once('=') {
                 None => (&mut settings.masquerade, text.as_str()),
                 Some((name, source)) => {
-                    let node = view.node_by_name(name).ok_or_else(|| PeerError::UnknownNode(name.into()))?;
+                    let node = view.find_node(name).ok_or_else(|| PeerError::UnknownNode(name.into()))?;
                     (settings.masquerade_by_node.entry(node.id).or_default(), source)
                 }
             };

@@ -7,7 +7,7 @@ use super::super::membership::Membership;
 use super::super::tailnet::Device;
 use super::client_rules::FilterRule;
 use super::rule_location::{Place, RuleLocations};
-use super::subject::{find_node, owner};
+use super::subject::owner;
 use super::{ExplainError, Explainer};
 use ipnet::IpNet;
 use quorumscale_state::NodeId;
@@ -70,7 +70,8 @@ pub(super) fn explain(explainer: &Explainer, prefix: &str, node: &str) -> Result
         ))
     })?;
     let state = explainer.state;
-    let node = find_node(state, node)
+    let node = state
+        .find_node(node)
         .ok_or_else(|| ExplainError::Question(format!("no node has the name or ID {node:?}; see \"nodes list\"")))?;
     let locations = RuleLocations::of(&explainer.text);
     let policy = &explainer.policy;

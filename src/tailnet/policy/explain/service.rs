@@ -9,7 +9,7 @@ use super::super::budget::OverBudget;
 use super::super::tailnet::{Device, PolicyService};
 use super::route::{RouteApprover, RouteUse, uses_of};
 use super::rule_location::RuleLocations;
-use super::subject::{Subject, find_node, owner};
+use super::subject::{Subject, owner};
 use super::{ExplainError, Explainer};
 use ipnet::IpNet;
 use quorumscale_state::{HostApproval, HostHealth, Node, NodeId, Owner, Service, ServiceName};
@@ -41,7 +41,8 @@ pub struct ServiceExplanation {
 pub(super) fn explain(explainer: &mut Explainer, name: &str, node: &str) -> Result<ServiceExplanation, ExplainError> {
     let state = explainer.state;
     let name = parse_name(name)?;
-    let node = find_node(state, node)
+    let node = state
+        .find_node(node)
         .ok_or_else(|| ExplainError::Question(format!("no node has the name or ID {node:?}; see \"nodes list\"")))?;
     let service = explainer.select_service(name);
     let locations = RuleLocations::of(&explainer.text);
@@ -67,7 +68,9 @@ pub(super) fn explain(explainer: &mut Explainer, name: &str, node: &str) -> Resu
 }
 
 pub(super) fn parse_name(text: &str) -> Result<ServiceName, ExplainError> {
-    text.parse::<ServiceName>().map_err(|error| ExplainError::Question(error.to_string()))
+    quorumscale_util::typed::clean(text)
+        .parse::<ServiceName>()
+        .map_err(|error| ExplainError::Question(error.to_string()))
 }
 
 /// Returns a node that has no addresses or tags of its own. Real node IDs count up from 1.

@@ -7,6 +7,7 @@ use super::super::ranges::Range;
 use super::super::tailnet::Device;
 use super::super::users::UserToken;
 use super::{ExplainError, Explainer, MAX_NEAR_MISSES, few};
+use quorumscale_state::lookup::UserLookupError;
 use quorumscale_state::{Node, NodeAccess, NodeId, Owner, State, User, UserId, policy_names};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -82,13 +83,16 @@ impl Explainer<'_> {
     }
 
     fn resolve(&self, text: &str, notes: &mut Vec<String>) -> Result<Vec<Subject>, ExplainError> {
-        if let Some(reason) = find_node(self.state, text).and_then(|node| self.no_access(node)) {
+        let address = text.trim_matches(['[', ']']).parse::<IpAddr>();
+        if let Some(reason) =
+            self.state.find_node(text).filter(|_| address.is_err()).and_then(|node| self.no_access(node))
+        {
             return Err(ExplainError::Question(reason));
         }
-        if let Ok(ip) = text.trim_matches(['[', ']']).parse::<IpAddr>() {
+        if let Ok(ip) = address {
             return self.address(ip);
         }
-        if let Some(node) = find_node(self.state, text) {
+        if let Some(node) = self.state.find_node(text) {
             return Ok(self.tailnet.devices.iter().filter(|device| device.id == node.id).map(Subject::own).collect());
         }
         match self.policy.names.alias(text) {
@@ -224,23 +228,14 @@ impl Explainer<'_> {
     }
 }
 
-/// Finds a node by ID, name or fully qualified name.
-pub(super) fn find_node<'s>(state: &'s State, text: &str) -> Option<&'s Node> {
-    if let Ok(id) = text.parse::<NodeId>() {
-        return state.node(id).map(AsRef::as_ref);
-    }
-    let base = state.settings().map_or("", |settings| settings.base_domain.as_str());
-    let short = text.trim_end_matches('.').strip_suffix(base).and_then(|name| name.strip_suffix('.'));
-    let name = short.filter(|_| !base.is_empty()).unwrap_or(text);
-    state.node_by_name(name).map(AsRef::as_ref)
-}
-
-/// Finds a user by name, email address or ID. As in policies, a name may end with `@`.
+/// Finds a user by name, email address or ID. Text with an `@` means what it would in a policy.
 pub(super) fn find_user<'s>(state: &'s State, text: &str) -> Result<Option<&'s User>, ExplainError> {
-    let token = UserToken::parse(&format!("{}@", text.strip_suffix('@').unwrap_or(text))).ok();
-    let named = token.map(|token| unique_user(state, text, &token)).transpose()?.flatten();
-    let id = named.or_else(|| text.parse().ok());
-    Ok(id.and_then(|id| state.user(id)).map(AsRef::as_ref))
+    let in_policy = UserToken::parse(text).ok().map(|token| unique_user(state, text, &token)).transpose()?.flatten();
+    match in_policy.and_then(|id| state.user(id)).map_or_else(|| state.find_user(text), Ok) {
+        Ok(user) => Ok(Some(user)),
+        Err(UserLookupError::Unknown(_)) => Ok(None),
+        Err(error) => Err(ExplainError::Question(error.to_string())),
+    }
 }
 
 /// Returns the user that a policy would select. Fails if several users match equally well.

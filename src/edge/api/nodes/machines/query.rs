@@ -7,7 +7,8 @@ use crate::rest::request::invalid_param;
 use quorumscale_admin::error::OperationError;
 use quorumscale_admin::formats::{self, read_id};
 use quorumscale_inventory::{Choice, Filter, Inventory, MachineProperty, MachineSort, MachineStatus, Order};
-use quorumscale_state::{NodeId, State as View, UserId, tagged_devices};
+use quorumscale_state::lookup::UserLookupError;
+use quorumscale_state::{NodeId, UserId, tagged_devices};
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::Deserialize;
 use std::collections::BTreeSet;
@@ -29,7 +30,7 @@ pub struct MachineQuery {
     /// Returns only the nodes with these IDs: at most 250, separated by commas.
     #[schemars(extend("pattern" = "^([0-9]{1,19}(,[0-9]{1,19}){0,249})?$"))]
     ids: String,
-    /// Filters by the owner's name. `tagged-devices` selects tagged nodes.
+    /// Filters by the owner's ID, name or email address. `tagged-devices` selects tagged nodes.
     #[schemars(length(max = MAX_TEXT))]
     user: String,
     /// Filters by the owner's ID.
@@ -77,7 +78,7 @@ impl MachineQuery {
     pub fn run(&self, inventory: &Inventory) -> Result<MachineList, OperationError> {
         let page = Page::parse(&self.offset, &self.limit, MAX_LIMIT)?;
         let order = Order { by: choice(&self.sort)?.unwrap_or(MachineSort::Name), descending: self.descending };
-        let found = inventory.page(self.filter(inventory.view)?, order, page.within(inventory.count()));
+        let found = inventory.page(self.filter(inventory)?, order, page.within(inventory.count()));
         Ok(MachineList {
             machines: found.page.into_iter().map(|node| render::machine(inventory, node)).collect(),
             total: found.total,
@@ -85,12 +86,12 @@ impl MachineQuery {
         })
     }
 
-    fn filter(&self, view: &View) -> Result<Filter<'_>, OperationError> {
+    fn filter(&self, inventory: &Inventory) -> Result<Filter<'_>, OperationError> {
         Ok(Filter {
             name: text("name", &self.name)?,
             after: number("after", &self.after)?,
             ids: ids(&self.ids)?,
-            named_users: text("user", &self.user)?.map(|name| users_named(view, name)),
+            named_users: text("user", &self.user)?.map(|name| users_named(inventory, name)).transpose()?,
             user: number("userId", &self.user_id)?,
             tag: text("tag", &self.tag)?,
             os: text("os", &self.os)?,
@@ -156,9 +157,14 @@ fn ids(list: &str) -> Result<Option<BTreeSet<NodeId>>, OperationError> {
     }
 }
 
-fn users_named(view: &View, name: &str) -> Vec<UserId> {
+/// Returns the user that the filter selects, if there is one. A member doesn't learn about others.
+fn users_named(inventory: &Inventory, name: &str) -> Result<Vec<UserId>, OperationError> {
     if name == tagged_devices().name {
-        return vec![UserId::TAGGED_DEVICES];
+        return Ok(vec![UserId::TAGGED_DEVICES]);
     }
-    view.users().filter(|user| user.name == name).map(|user| user.id).collect()
+    match inventory.view.find_user_among(name, &|user| inventory.member.is_none_or(|member| user.id == member)) {
+        Ok(user) => Ok(vec![user.id]),
+        Err(UserLookupError::Unknown(_)) => Ok(Vec::new()),
+        Err(error) => Err(error.into()),
+    }
 }
