@@ -97,7 +97,8 @@ async fn revoked_invitation_can_be_sent_again() {
     open_page(&browser, "#/users").await;
     browser.shows("Not signed up", PAGE_TIMEOUT).await;
     browser.press("Invite many").await;
-    browser.fill("#field-emails", "bob@example.com, carol@example.com").await;
+    let pasted = "Ray, Bob <bob@exam\u{200b}ple.com>; \"Lee, Carol\" <carol@example.com>";
+    browser.fill("#field-emails", pasted).await;
     browser.click("dialog[open] button.main").await;
     browser.shows("Invited 1 of 2", PAGE_TIMEOUT).await;
     let open = cluster.cli(1, "users invites");

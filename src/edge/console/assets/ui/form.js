@@ -7,6 +7,7 @@ import { h, uniqueId } from "./dom.js";
 import { errorText } from "./format.js";
 import { help } from "./layout.js";
 import { tagPicker } from "./tags.js";
+import { visible } from "./text.js";
 import { notify } from "./toast.js";
 
 /** The user declined a later step. This has no message, so the form stays open without an error. */
@@ -171,6 +172,8 @@ function createControl(spec) {
   const element = type === "textarea" ? h("textarea", { ...text, rows: 4 }) : h("input", { ...text, type, min, max });
   // Otherwise typing would insert text before the initial value.
   if (type === "text") element.selectionStart = element.value.length;
+  // The browser would refuse an address with an invisible character, and not show why.
+  if (type === "email") element.addEventListener("change", () => (element.value = visible(element.value)));
   return { element, read: () => (autocomplete.endsWith("password") ? element.value : element.value.trim()) };
 }
 

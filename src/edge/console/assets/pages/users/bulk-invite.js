@@ -9,18 +9,13 @@ import { h, show } from "../../ui/dom.js";
 import { form } from "../../ui/form.js";
 import { errorText } from "../../ui/format.js";
 import { pagedTable } from "../../ui/table.js";
+import { parseAddresses } from "./address-list.js";
 
 const MAX_PEOPLE = 500;
 
-/**
- * Reads addresses as mail programs and spreadsheets copy them.
- * @param {string} text
- */
+/** @param {string} text */
 function parse(text) {
-  const parts = text.replace(/("[^"\n]*"\s*|[^,;\n<>@]*)<([^<>]*)>/g, " $2 ").match(/[^\s,;"]+/g) ?? [];
-  const invalid = parts.find((part) => !/^[^@]+@[^@]+\.[^@.]+$/.test(part));
-  if (invalid) throw new Error(`"${invalid}" is not an email address. Correct it or remove it.`);
-  const addresses = [...new Set(parts.map((part) => part.toLowerCase()))];
+  const addresses = parseAddresses(text);
   if (!addresses.length || addresses.length > MAX_PEOPLE)
     throw new Error(`Enter 1 to ${MAX_PEOPLE} addresses, not ${addresses.length}.`);
   return addresses;

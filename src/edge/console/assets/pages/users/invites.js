@@ -83,15 +83,14 @@ export async function inviteUser() {
  * @param {import("../../types").User} user
  * @param {boolean} reset
  */
-export async function inviteAgain({ id, name, email, provider }, reset) {
+export async function inviteAgain({ id, name }, reset) {
   const text =
     "Their passkeys, password and sessions are deleted, their keys are revoked, and you get a new invitation link. Other credentials that they created are suspended until an admin adopts them. Their machines must log in again.";
   if (reset) {
     const details = [text, await consequences([`reset:${id}`])];
     if (!(await confirm({ title: `Reset the account of ${name}?`, text: details, action: "Reset" }))) return;
   }
-  // A name that two users share refers to the local one.
-  await showLink(await request("POST", "/invites", { name: (provider && email) || name, reset }));
+  await showLink(await request("POST", "/invites", { name: `#${id}`, reset }));
 }
 
 /** @param {Invite} invite */
