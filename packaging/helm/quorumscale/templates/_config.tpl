@@ -58,10 +58,33 @@ derp:
 {{- end }}
 
 {{/*
+Helm reads an unquoted 1.10 as 1.1, and rounds a long client ID, before the chart gets the value. No key takes such a
+number, and no list has numbers, so these must be text that has lost its spelling.
+*/}}
+{{- define "quorumscale.checkNumbers" -}}
+{{- $path := .path }}
+{{- if kindIs "map" .value }}
+{{- range $key, $value := .value }}
+{{- include "quorumscale.checkNumbers" (dict "path" (printf "%s.%s" $path $key) "value" $value) }}
+{{- end }}
+{{- else if kindIs "slice" .value }}
+{{- range $index, $value := .value }}
+{{- include "quorumscale.checkNumbers" (dict "path" (printf "%s[%d]" $path $index) "value" $value) }}
+{{- end }}
+{{- else if kindIs "float64" .value }}
+{{- $isText := regexMatch "(\\]|client_id|secret|password|username|token)$" $path }}
+{{- if or $isText (ne (floor .value) .value) (ge .value 9007199254740992.0) }}
+{{- fail (printf "Helm read %s as the number %v, which can change its spelling: put it in quotes" $path .value) }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{/*
 A configuration file for every possible pod. The pods restart when these files change, and a restart during a scale-down
 could cost the quorum, so the files must not depend on the number of replicas.
 */}}
 {{- define "quorumscale.configFiles" -}}
+{{- include "quorumscale.checkNumbers" (dict "path" "config" "value" .Values.config) }}
 {{- $hosts := len .Values.relay.hosts }}
 {{- range $ordinal := until (gt $hosts 1 | ternary $hosts 9) }}
 {{- $config := include "quorumscale.config" (dict "root" $ "ordinal" $ordinal) | fromYaml }}
