@@ -25,7 +25,7 @@ const MAX_ERRORS_SHOWN: usize = 5;
 pub struct WakeRequest {
     /// The node's MAC address, which is remembered for later requests.
     pub mac: String,
-    /// The name of the node that sends the packet. By default, nodes on the same LAN are found by their addresses.
+    /// The ID, name or address of the node that sends the packet. By default, nodes on the same LAN are found by their addresses.
     pub via: String,
 }
 
@@ -55,12 +55,9 @@ pub async fn wake(
     }
     // Nothing proves that a MAC address is her node's, so through others' nodes a member could wake any machine.
     let may_use = |it: &Node| principal.member().is_none_or(|me| it.owner == Owner::User(me));
+    let via = view.find_node(&request.via).map(|it| it.id);
     let rank = |it: &Node| {
-        if request.via.is_empty() {
-            closeness(node, it)
-        } else {
-            it.given_name.eq_ignore_ascii_case(&request.via).then_some(0)
-        }
+        if request.via.is_empty() { closeness(node, it) } else { (via == Some(it.id)).then_some(0) }
     };
     let usable = view
         .nodes()
