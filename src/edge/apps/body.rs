@@ -1,10 +1,12 @@
 //! The bodies that pass through the proxy. Each keeps its request open, and holds one frame at a time.
 
+use crate::BoxError;
 use crate::backend::Connection;
 use crate::backlog::Unsent;
+use crate::entrance::BUFFER;
 use crate::leases::OpenRequest;
+use crate::upload::Upload;
 use bytes::{Buf, Bytes};
-use http::{Response, StatusCode, Version, header};
 use hyper::body::{Body, Frame, Incoming, SizeHint};
 use std::pin::Pin;
 use std::sync::Arc;
@@ -12,19 +14,31 @@ use std::task::{Context, Poll, ready};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio_util::sync::PollSemaphore;
 
-/// Limits the queued chunks of a response. HTTP/2 only limits their bytes, but each can keep a whole read buffer alive.
+/// Limits the queued chunks of a response. HTTP/2 only limits their bytes, but each also takes an entry in its queue.
 const MAX_CHUNKS: usize = 32;
+/// The chunks at the front of that queue are not copied, so a visitor who keeps up costs no copies.
+const SHARED_CHUNKS: usize = 2;
 
-type Polled<Data> = Poll<Option<hyper::Result<Frame<Data>>>>;
+type Polled<Data, Error> = Poll<Option<Result<Frame<Data>, Error>>>;
+
+/// A request's body as it arrives.
+#[derive(Default)]
+pub enum VisitorBody {
+    #[default]
+    Empty,
+    Http1(Incoming),
+    Http2(Upload),
+}
 
 /// A visitor's upload, which may outlast the response. The default is empty.
 #[derive(Default)]
-pub struct RequestBody(Option<(Incoming, Arc<OpenRequest>)>);
+pub struct RequestBody {
+    body: VisitorBody,
+    _request: Option<Arc<OpenRequest>>,
+}
 
 pub struct ResponseBody {
     origin: Origin,
-    /// Whether an empty chunk has to follow the head if no other does.
-    owes_chunk: bool,
     has_ended: bool,
 }
 
@@ -41,43 +55,52 @@ pub struct Chunk {
     _unsent: Option<Unsent>,
 }
 
+/// Copies a chunk that is much smaller than the read buffer that it may keep alive.
+fn compact(bytes: Bytes) -> Bytes {
+    if bytes.len() < BUFFER / 2 { Bytes::copy_from_slice(&bytes) } else { bytes }
+}
+
+impl VisitorBody {
+    pub fn has_ended(&self) -> bool {
+        match self {
+            Self::Empty => true,
+            Self::Http1(body) => body.is_end_stream(),
+            Self::Http2(upload) => upload.has_ended(),
+        }
+    }
+}
+
 impl RequestBody {
-    pub fn new(body: Incoming, request: &Arc<OpenRequest>) -> Self {
-        Self((!body.is_end_stream()).then(|| (body, request.clone())))
+    pub fn new(body: VisitorBody, request: &Arc<OpenRequest>) -> Self {
+        if body.has_ended() { Self::default() } else { Self { body, _request: Some(request.clone()) } }
     }
 }
 
 impl Body for RequestBody {
     type Data = Bytes;
-    type Error = hyper::Error;
+    type Error = BoxError;
 
-    fn poll_frame(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Polled<Bytes> {
-        match &mut self.get_mut().0 {
-            Some((body, _)) => Pin::new(body).poll_frame(cx),
-            None => Poll::Ready(None),
+    fn poll_frame(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Polled<Bytes, BoxError> {
+        match &mut self.get_mut().body {
+            VisitorBody::Empty => Poll::Ready(None),
+            VisitorBody::Http1(body) => {
+                Pin::new(body).poll_frame(cx).map_ok(|frame| frame.map_data(compact)).map_err(BoxError::from)
+            }
+            VisitorBody::Http2(upload) => upload.poll_data(cx).map_ok(Frame::data).map_err(BoxError::from),
         }
     }
 
     fn is_end_stream(&self) -> bool {
-        self.0.as_ref().is_none_or(|(body, _)| body.is_end_stream())
+        self.body.has_ended()
     }
 
     fn size_hint(&self) -> SizeHint {
-        self.0.as_ref().map_or(SizeHint::with_exact(0), |(body, _)| body.size_hint())
-    }
-}
-
-/// Keeps a response counted until its head has been sent. HTTP/2 queues the heads of all streams, and only a chunk behind
-/// one shows when it has left the queue.
-pub fn count_head(mut response: Response<ResponseBody>, version: Version) -> Response<ResponseBody> {
-    if version == Version::HTTP_2 {
-        response.body_mut().owes_chunk = true;
-        // Some clients would compare the length with the empty chunk.
-        if matches!(response.status(), StatusCode::NO_CONTENT | StatusCode::NOT_MODIFIED) {
-            response.headers_mut().remove(header::CONTENT_LENGTH);
+        match &self.body {
+            VisitorBody::Empty => SizeHint::with_exact(0),
+            VisitorBody::Http1(body) => body.size_hint(),
+            VisitorBody::Http2(upload) => upload.remaining.map(SizeHint::with_exact).unwrap_or_default(),
         }
     }
-    response
 }
 
 impl ResponseBody {
@@ -96,7 +119,14 @@ impl ResponseBody {
     }
 
     fn new(origin: Origin) -> Self {
-        Self { origin, owes_chunk: false, has_ended: false }
+        Self { origin, has_ended: false }
+    }
+
+    /// Returns the next chunk, which is empty at the end.
+    pub fn poll_chunk(&mut self, cx: &mut Context<'_>) -> Poll<hyper::Result<Chunk>> {
+        let chunk = ready!(self.origin.poll_chunk(cx))?;
+        self.has_ended = chunk.is_empty();
+        Poll::Ready(Ok(chunk))
     }
 }
 
@@ -111,6 +141,8 @@ impl Origin {
                 let place = ready!(queue.poll_acquire(cx)).expect("the queue is never closed");
                 let frame = ready!(Pin::new(body).poll_frame(cx)).transpose()?;
                 let bytes = frame.and_then(|frame| frame.into_data().ok()).unwrap_or_default();
+                let queued = MAX_CHUNKS - queue.available_permits();
+                let bytes = if queued > SHARED_CHUNKS { compact(bytes) } else { bytes };
                 Chunk { bytes, _request: Some((Arc::clone(request), place)), _unsent: None }
             }
         }))
@@ -122,34 +154,23 @@ impl Origin {
             Self::Target { body, .. } => body.size_hint(),
         }
     }
-
-    fn is_empty(&self) -> bool {
-        self.size_hint().exact() == Some(0)
-    }
 }
 
 impl Body for ResponseBody {
     type Data = Chunk;
     type Error = hyper::Error;
 
-    fn poll_frame(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Polled<Chunk> {
-        let this = self.get_mut();
-        if this.is_end_stream() {
-            return Poll::Ready(None);
-        }
-        let chunk = ready!(this.origin.poll_chunk(cx))?;
-        this.has_ended = chunk.bytes.is_empty();
-        let is_needed = std::mem::take(&mut this.owes_chunk) || !this.has_ended;
-        Poll::Ready(is_needed.then(|| Ok(Frame::data(chunk))))
+    fn poll_frame(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Polled<Chunk, hyper::Error> {
+        let chunk = ready!(self.get_mut().poll_chunk(cx))?;
+        Poll::Ready((!chunk.is_empty()).then(|| Ok(Frame::data(chunk))))
     }
 
     fn is_end_stream(&self) -> bool {
-        !self.owes_chunk && (self.has_ended || self.origin.is_empty())
+        self.has_ended || self.size_hint().exact() == Some(0)
     }
 
     fn size_hint(&self) -> SizeHint {
-        // hyper would add `Content-Length: 0`, which is wrong for `HEAD` and 304.
-        if self.owes_chunk && self.origin.is_empty() { SizeHint::default() } else { self.origin.size_hint() }
+        self.origin.size_hint()
     }
 }
 
@@ -160,6 +181,12 @@ impl Drop for ResponseBody {
         {
             connection.release();
         }
+    }
+}
+
+impl Chunk {
+    pub fn is_empty(&self) -> bool {
+        self.bytes.is_empty()
     }
 }
 

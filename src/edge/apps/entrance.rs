@@ -2,11 +2,11 @@
 
 use crate::service::{Client, ConnectionService};
 use crate::visitor_stream::{Activity, VisitorStream};
-use crate::{Gate, Shared, runtime};
+use crate::{BoxError, Gate, Shared, http2, runtime};
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use hyper::server::conn::{http1, http2};
-use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
+use hyper::server::conn::http1;
+use hyper_util::rt::{TokioIo, TokioTimer};
 use quorumscale_certificates::acme::ACME_TLS;
 use quorumscale_certificates::served_certificate;
 use quorumscale_limits::SourceNetwork;
@@ -14,11 +14,12 @@ use quorumscale_state::UserId;
 use quorumscale_util::boxed::SpawnBoxed;
 use rustls::server::ResolvesServerCert;
 use std::net::IpAddr;
-use std::pin::{Pin, pin};
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::net::TcpStream;
 use tokio_rustls::TlsAcceptor;
+use tokio_rustls::server::TlsStream;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
@@ -27,12 +28,9 @@ const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(15);
 /// The time limit for the head of an HTTP/1.1 request, which includes the pause after the previous one.
 const HEAD_TIMEOUT: Duration = Duration::from_secs(60);
 /// Leaves room for applications that keep tokens in their cookies.
-const MAX_HEAD: usize = 64 * 1024;
-const MAX_STREAMS: u32 = 128;
+pub const MAX_HEAD: usize = 64 * 1024;
 /// The bytes that are buffered for each direction of a request.
 pub const BUFFER: usize = 128 * 1024;
-/// The upload data in flight on an HTTP/2 connection. One blocked upload can only take half of it.
-const UPLOAD_WINDOW: u32 = 1 << 20;
 
 /// Serves visitors' connections. Clones share everything.
 #[derive(Clone)]
@@ -108,27 +106,11 @@ impl Entrance {
         }
         let is_http2 = protocol == Some(H2);
         stream.get_mut().1.set_buffer_limit(Some(BUFFER));
-        let stream = TokioIo::new(stream);
         let service = ConnectionService::new(self.shared, self.gate, client, on_sign_in);
         let result = if is_http2 {
-            let connection = http2::Builder::new(TokioExecutor::new())
-                .timer(TokioTimer::new())
-                .max_concurrent_streams(MAX_STREAMS)
-                .max_header_list_size(MAX_HEAD as u32)
-                .max_send_buf_size(BUFFER)
-                .initial_connection_window_size(UPLOAD_WINDOW)
-                .initial_stream_window_size(UPLOAD_WINDOW / 2)
-                .serve_connection(stream, service);
-            until_drained(connection, &drain, |connection| connection.graceful_shutdown()).await
+            http2::serve(stream, service, &drain).await.map_err(BoxError::from)
         } else {
-            let connection = http1::Builder::new()
-                .timer(TokioTimer::new())
-                .header_read_timeout(HEAD_TIMEOUT)
-                .max_header_size(MAX_HEAD)
-                .max_buf_size(BUFFER)
-                .serve_connection(stream, service)
-                .with_upgrades();
-            until_drained(connection, &drain, |connection| connection.graceful_shutdown()).await
+            serve_http1(stream, service, &drain).await.map_err(BoxError::from)
         };
         if let Err(error) = result {
             tracing::debug!(%address, %error, "a visitor's connection closed with an error");
@@ -137,16 +119,23 @@ impl Entrance {
 }
 
 /// Runs a connection. Once `drain` is canceled, it only finishes its open requests.
-async fn until_drained<C: Future>(
-    connection: C,
+async fn serve_http1(
+    stream: TlsStream<VisitorStream>,
+    service: ConnectionService,
     drain: &CancellationToken,
-    shut_down: impl FnOnce(Pin<&mut C>),
-) -> C::Output {
+) -> hyper::Result<()> {
+    let connection = http1::Builder::new()
+        .timer(TokioTimer::new())
+        .header_read_timeout(HEAD_TIMEOUT)
+        .max_header_size(MAX_HEAD)
+        .max_buf_size(BUFFER)
+        .serve_connection(TokioIo::new(stream), service)
+        .with_upgrades();
     let mut connection = pin!(connection);
     tokio::select! {
         output = connection.as_mut() => return output,
         () = drain.cancelled() => {}
     }
-    shut_down(connection.as_mut());
+    connection.as_mut().graceful_shutdown();
     connection.await
 }

@@ -1,7 +1,7 @@
 //! Sends a request to the first target that works, and returns its response.
 
 use crate::backend::{Backend, Connection, TargetError};
-use crate::body::{RequestBody, ResponseBody};
+use crate::body::{RequestBody, ResponseBody, VisitorBody};
 use crate::leases::OpenRequest;
 use crate::meters::Outcome;
 use crate::rejection::Rejection;
@@ -39,7 +39,7 @@ type Reply = (Response<Incoming>, Connection);
 type Failure = (TargetError, Option<Box<Request<RequestBody>>>);
 
 impl Exchange {
-    pub async fn run(self, mut head: Parts, body: Incoming) -> Result<Response<ResponseBody>, Rejection> {
+    pub async fn run(self, mut head: Parts, body: VisitorBody) -> Result<Response<ResponseBody>, Rejection> {
         let Self { gate, upstream, request, upgrade } = self;
         let body = RequestBody::new(body, &request);
         set_framing(&mut head, &body);

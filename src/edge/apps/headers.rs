@@ -74,6 +74,16 @@ pub fn clean_response(headers: &mut HeaderMap) {
     remove_hop_by_hop_and(headers, |name| name == "alt-svc");
 }
 
+/// Copies the values out of the target's read buffer, which HTTP/2's compression table would keep alive for each of them.
+pub fn unshare(headers: &mut HeaderMap) {
+    for value in headers.values_mut() {
+        if let Ok(mut copy) = HeaderValue::from_bytes(value.as_bytes()) {
+            copy.set_sensitive(value.is_sensitive());
+            *value = copy;
+        }
+    }
+}
+
 /// Returns true if the request authenticates its connection, which then must not serve another visitor.
 pub fn authenticates_connection(headers: &HeaderMap) -> bool {
     headers.get_all(header::AUTHORIZATION).iter().any(|value| {

@@ -5,7 +5,8 @@
 //!
 //! | Module | Contents |
 //! |---|---|
-//! | `entrance`, `visitor_stream` | Terminate TLS, and serve HTTP/1.1 or HTTP/2 |
+//! | `entrance`, `visitor_stream` | Terminate TLS, and serve HTTP/1.1 |
+//! | `http2`, `upload` | Serve HTTP/2, and buffer its uploads |
 //! | `service`, `headers` | Check a request, and prepare it for the gate and the target |
 //! | `leases` | Limits the open requests, and closes those that have lost access |
 //! | `forward`, `body`, `websocket` | Choose a target, retry, and stream in both directions |
@@ -22,6 +23,8 @@
 //!
 //! The limits on open requests bound the memory for bodies, so a request counts for as long as any of its data is
 //! buffered. A 429 saves little CPU time, so an address that keeps provoking rejections loses its connections.
+//!
+//! A slice of a read buffer keeps the whole buffer alive, so slices that can pile up in a queue or a table are copied.
 //!
 //! Losing access closes the visitor's whole connection. Resetting only the affected streams would depend on the visitor,
 //! because a body that is blocked by flow control is not polled.
@@ -44,6 +47,7 @@ mod forward;
 mod gate;
 mod headers;
 mod health;
+mod http2;
 mod leases;
 mod memory;
 mod meters;
@@ -52,6 +56,7 @@ mod runtime;
 mod service;
 #[cfg(test)]
 mod tests;
+mod upload;
 mod upstream;
 mod visitor_stream;
 mod websocket;
@@ -88,6 +93,8 @@ const SWEEP_INTERVAL: Duration = Duration::from_millis(250);
 /// The limit for each address, on requests that are not forwarded for a user. Its new connections and rejected requests
 /// have the same limit.
 pub const ANONYMOUS_PER_MINUTE: u32 = 6000;
+
+type BoxError = Box<dyn std::error::Error + Send + Sync>;
 
 /// The parts of the replica that the proxy depends on.
 pub struct Environment {

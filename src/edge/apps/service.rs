@@ -1,7 +1,7 @@
 //! Decides on each request of a visitor's connection.
 
 use crate::backlog::Backlog;
-use crate::body::{self, ResponseBody};
+use crate::body::{ResponseBody, VisitorBody};
 use crate::forward::Exchange;
 use crate::headers::{self, X_FORWARDED_FOR, X_FORWARDED_HOST, X_FORWARDED_PROTO, X_REAL_IP};
 use crate::leases::{Lease, OpenRequest};
@@ -12,8 +12,8 @@ use bytes::Bytes;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use http::request::Parts;
-use http::{HeaderValue, Method, Request, Response, Version, header};
-use hyper::body::{Body, Incoming};
+use http::{HeaderValue, Method, Request, Response, StatusCode, Version, header};
+use hyper::body::Incoming;
 use hyper::upgrade::OnUpgrade;
 use quorumscale_limits::SourceNetwork;
 use quorumscale_log_stream::AccessEntry;
@@ -31,7 +31,7 @@ use tokio_util::sync::CancellationToken;
 /// How often a connection offers the same visit to the access log, which has a lock.
 const LOG_INTERVAL: Duration = Duration::from_secs(30);
 
-type Responding = BoxFuture<'static, Result<Response<ResponseBody>, Infallible>>;
+pub type Responding = BoxFuture<'static, Result<Response<ResponseBody>, Infallible>>;
 
 /// The visitor's end of a connection.
 pub struct Client {
@@ -79,6 +79,19 @@ impl hyper::service::Service<Request<Incoming>> for ConnectionService {
     type Future = Responding;
 
     fn call(&self, request: Request<Incoming>) -> Responding {
+        self.respond(request.map(VisitorBody::Http1))
+    }
+}
+
+impl ConnectionService {
+    pub fn new(shared: Arc<Shared>, gate: Arc<dyn Gate>, client: Client, on_sign_in: OnSignIn) -> Self {
+        let address_header = HeaderValue::try_from(client.address.to_string()).expect("an address should be ASCII");
+        let backlog = Backlog::new(shared.unsent.clone(), shared.env.limits.total, client.close.clone());
+        let (cache, on_sign_in) = (RefCell::default(), Cell::new(Some(on_sign_in)));
+        Self { shared, gate, client, address_header, backlog, cache, on_sign_in, is_cut_off: Cell::new(false) }
+    }
+
+    pub fn respond(&self, request: Request<VisitorBody>) -> Responding {
         if self.is_cut_off.get() {
             return pending().boxed();
         }
@@ -92,17 +105,8 @@ impl hyper::service::Service<Request<Incoming>> for ConnectionService {
             ready(Ok(responder.own(rejection.respond()))).boxed()
         })
     }
-}
 
-impl ConnectionService {
-    pub fn new(shared: Arc<Shared>, gate: Arc<dyn Gate>, client: Client, on_sign_in: OnSignIn) -> Self {
-        let address_header = HeaderValue::try_from(client.address.to_string()).expect("an address should be ASCII");
-        let backlog = Backlog::new(shared.unsent.clone(), shared.env.limits.total, client.close.clone());
-        let (cache, on_sign_in) = (RefCell::default(), Cell::new(Some(on_sign_in)));
-        Self { shared, gate, client, address_header, backlog, cache, on_sign_in, is_cut_off: Cell::new(false) }
-    }
-
-    fn handle(&self, request: Request<Incoming>, responder: Responder) -> Result<Responding, Rejection> {
+    fn handle(&self, request: Request<VisitorBody>, responder: Responder) -> Result<Responding, Rejection> {
         let cluster = &self.shared.env.cluster;
         if !cluster.is_fresh(self.shared.env.max_staleness) {
             // A new connection may reach another replica.
@@ -113,7 +117,7 @@ impl ConnectionService {
         let app = apps::get(&state, self.client.app).ok_or(Rejection::Misdirected)?;
         let (mut head, body) = request.into_parts();
         headers::check_target(&mut head, app.spec.domain.as_str())?;
-        let is_websocket = headers::is_websocket_handshake(&head) && body.is_end_stream();
+        let is_websocket = headers::is_websocket_handshake(&head) && body.has_ended();
         let upgrade = head.extensions.remove::<OnUpgrade>().filter(|_| is_websocket);
         headers::clean_request(&mut head.headers);
         if upgrade.is_some() {
@@ -204,13 +208,24 @@ impl ConnectionService {
 }
 
 impl Responder {
-    /// Converts a response that doesn't come from a target. Over HTTP/2, hyper would also send its body for `HEAD`.
+    /// Converts a response that doesn't come from a target. h2 would also send its body for `HEAD`.
     fn own(&self, response: Response<Bytes>) -> Response<ResponseBody> {
         let convert = |bytes| ResponseBody::own(if self.is_head { Bytes::new() } else { bytes }, self.backlog.add());
-        body::count_head(response.map(convert), self.version)
+        let mut response = response.map(convert);
+        headers::clean_response(response.headers_mut());
+        self.finish(response)
     }
 
     fn forwarded(&self, result: Result<Response<ResponseBody>, Rejection>) -> Response<ResponseBody> {
-        result.map_or_else(|it| self.own(it.respond()), |response| body::count_head(response, self.version))
+        result.map_or_else(|it| self.own(it.respond()), |response| self.finish(response))
+    }
+
+    fn finish(&self, mut response: Response<ResponseBody>) -> Response<ResponseBody> {
+        let is_bodiless = matches!(response.status(), StatusCode::NO_CONTENT | StatusCode::NOT_MODIFIED);
+        // Some clients would compare the length with the empty chunk that follows the head.
+        if is_bodiless && self.version == Version::HTTP_2 {
+            response.headers_mut().remove(header::CONTENT_LENGTH);
+        }
+        response
     }
 }

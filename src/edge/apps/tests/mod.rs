@@ -3,6 +3,7 @@
 mod access;
 mod failover;
 mod fixture;
+mod http2;
 mod limits;
 mod requests;
 mod target;

@@ -1,30 +1,42 @@
-//! What the proxy holds for a visitor who has stopped reading their socket. HTTP/2 libraries keep reading, so these tests
+//! What the proxy holds for a visitor who has stopped reading their socket, or whose target has. HTTP/2 libraries keep reading, so these tests
 //! write the frames themselves.
 
 use super::*;
 use std::sync::atomic::AtomicUsize;
-use tokio::io::AsyncWriteExt;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio_rustls::client::TlsStream;
 
+const DATA: u8 = 0;
 const HEADERS: u8 = 1;
 const PRIORITY: u8 = 2;
+const RST_STREAM: u8 = 3;
 const SETTINGS: u8 = 4;
+const PING: u8 = 6;
 const WINDOW_UPDATE: u8 = 8;
+const UNKNOWN: u8 = 0x77;
+const ACK: u8 = 1;
+const END_HEADERS: u8 = 4;
 const END_STREAM_AND_HEADERS: u8 = 5;
 
-/// An HTTP/2 connection with open windows, whose socket a download has filled.
+/// An HTTP/2 connection with open windows, which only reads on demand.
 struct Blocked {
     stream: TlsStream<TcpStream>,
     next_id: u32,
 }
 
 impl Blocked {
-    async fn new(fixture: &Fixture) -> Self {
+    async fn connect(fixture: &Fixture) -> Self {
         let mut client = Self { stream: fixture.connect("h2").await.unwrap(), next_id: 1 };
         write(&mut client.stream, "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n").await;
         client.frame(SETTINGS, 0, 0, &[0, 4, 0x40, 0, 0, 0]).await.unwrap();
         client.frame(WINDOW_UPDATE, 0, 0, &[0x40, 0, 0, 0]).await.unwrap();
+        client
+    }
+
+    /// Opens a connection whose socket a download has filled.
+    async fn new(fixture: &Fixture) -> Self {
+        let mut client = Self::connect(fixture).await;
         client.request("GET", DOMAIN, "/download").await.unwrap();
         settled(&fixture.targets.chunks, 0).await;
         client
@@ -37,11 +49,31 @@ impl Blocked {
     }
 
     async fn request(&mut self, method: &str, host: &str, path: &str) -> std::io::Result<()> {
+        self.head(END_STREAM_AND_HEADERS, method, host, path).await
+    }
+
+    async fn head(&mut self, flags: u8, method: &str, host: &str, path: &str) -> std::io::Result<()> {
         // The numbers are the positions of the pseudo-headers in HPACK's static table.
         let fields = [(2, method), (6, "https"), (1, host), (4, path)];
         let block = fields.map(|(name, value)| [&[name, value.len() as u8], value.as_bytes()].concat()).concat();
         self.next_id += 2;
-        self.frame(HEADERS, END_STREAM_AND_HEADERS, self.next_id - 2, &block).await
+        self.frame(HEADERS, flags, self.next_id - 2, &block).await
+    }
+
+    /// Waits until the proxy has read all earlier frames, and checks that it has neither refused nor answered them.
+    async fn ping(&mut self) {
+        self.frame(PING, 0, 0, &[0; 8]).await.unwrap();
+        loop {
+            let mut head = [0; 9];
+            in_time(self.stream.read_exact(&mut head)).await.unwrap();
+            let mut payload = vec![0; u16::from_be_bytes([head[1], head[2]]).into()];
+            in_time(self.stream.read_exact(&mut payload)).await.unwrap();
+            match (head[3], head[4]) {
+                (PING, ACK) => return,
+                (SETTINGS, 0) => self.frame(SETTINGS, ACK, 0, &[]).await.unwrap(),
+                (kind, _) => assert!(matches!(kind, SETTINGS | WINDOW_UPDATE), "{head:?} {payload:?}"),
+            }
+        }
     }
 }
 
@@ -116,4 +148,70 @@ async fn unread_events_are_limited_by_their_number() {
     // The connection to the target buffers up to 33,000 of them in their wire format.
     let events = settled(&fixture.targets.chunks, start).await;
     assert!(events < 50_000, "{events}");
+}
+
+/// Runs the current test again in a process without other tests. Returns false in that process.
+#[cfg(target_os = "linux")]
+fn passes_in_own_process() -> bool {
+    const MARKER: &str = "QUORUMSCALE_TEST_OWN_PROCESS";
+    if std::env::var_os(MARKER).is_some() {
+        return false;
+    }
+    let mut command = std::process::Command::new(std::env::current_exe().unwrap());
+    let output = command.args(["--exact", std::thread::current().name().unwrap()]).env(MARKER, "1").output().unwrap();
+    let report = String::from_utf8_lossy(&output.stdout);
+    assert!(report.contains("ok. 1 passed"), "{report}");
+    true
+}
+
+/// Returns this process's memory in KiB.
+#[cfg(target_os = "linux")]
+fn resident_memory() -> usize {
+    let status = std::fs::read_to_string("/proc/self/status").unwrap();
+    let line = status.lines().find_map(|line| line.strip_prefix("RssAnon:")).unwrap();
+    line.trim_end_matches("kB").trim().parse().unwrap()
+}
+
+#[cfg(target_os = "linux")]
+#[tokio::test]
+async fn small_frames_of_a_blocked_upload_do_not_keep_read_buffers() {
+    if passes_in_own_process() {
+        return;
+    }
+    let fixture = Fixture::new().await;
+    let mut client = Blocked::connect(&fixture).await;
+    client.ping().await;
+    client.head(END_HEADERS, "POST", DOMAIN, "/stall").await.unwrap();
+    for _ in 0..28 {
+        client.frame(DATA, 0, 1, &[0; 1 << 14]).await.unwrap();
+    }
+    client.ping().await;
+    let before = resident_memory();
+    for _ in 0..190 {
+        for _ in 0..10 {
+            client.frame(DATA, 0, 1, &[0; 8]).await.unwrap();
+            client.frame(UNKNOWN, 0, 0, &[1; 1 << 14]).await.unwrap();
+        }
+        client.ping().await;
+    }
+    let growth = resident_memory().saturating_sub(before);
+    assert!(growth < 1024, "{growth} KiB");
+}
+
+#[tokio::test]
+async fn reset_closes_a_request_that_waits_for_its_target() {
+    const CANCEL: [u8; 4] = [0, 0, 0, 8];
+    for flags in [END_HEADERS, END_STREAM_AND_HEADERS] {
+        let fixture = Fixture::new().await;
+        let (mut client, mut other) = (Blocked::connect(&fixture).await, fixture.http2().await);
+        for _ in 0..2 {
+            client.head(flags, "POST", DOMAIN, "/public/stall").await.unwrap();
+        }
+        // The proxy may answer a ping before it accepts the requests that arrived with it.
+        client.ping().await;
+        client.ping().await;
+        assert_eq!(other.get("/public").await.status(), 429);
+        client.frame(RST_STREAM, 0, 1, &CANCEL).await.unwrap();
+        other.until_served("/public").await;
+    }
 }
