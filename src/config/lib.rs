@@ -92,6 +92,8 @@ pub struct Config {
     pub server_url: ServerUrl,
     /// The address of the main listener, which serves clients and the API.
     pub listen_addr: SocketAddr,
+    /// The address at which the clients of a plain HTTP URL reconnect with TLS, unless it is turned off.
+    pub fallback_listen_addr: Option<SocketAddr>,
     /// The address of the metrics and debug listener, if enabled.
     pub metrics_listen_addr: Option<SocketAddr>,
     /// Proxies whose `X-Forwarded-For` and related headers are trusted.
@@ -131,8 +133,9 @@ pub struct Config {
 }
 
 quorumscale_util::redacted_debug!(Config: file, source, values, server_url, listen_addr, metrics_listen_addr,
-    trusted_proxies, limits, tls, ca, data_dir, unix_socket, unix_socket_permission, noise_private_key_path, prefixes,
-    node, messages, probing, dns, https, derp, funnel, policy, oidc, outbound_allowed_networks, log, cluster, cli);
+    fallback_listen_addr, trusted_proxies, limits, tls, ca, data_dir, unix_socket, unix_socket_permission,
+    noise_private_key_path, prefixes, node, messages, probing, dns, https, derp, funnel, policy, oidc,
+    outbound_allowed_networks, log, cluster, cli);
 
 /// The source of the main listener's certificate.
 #[derive(Clone, Debug, PartialEq, Eq)]

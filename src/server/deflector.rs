@@ -8,7 +8,7 @@
 use quorumscale_cluster::Cluster;
 use quorumscale_config::{LiveConfig, key};
 use std::os::fd::{AsFd, AsRawFd};
-use std::sync::{Arc, Weak};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::sleep;
@@ -22,11 +22,22 @@ const OPEN: Duration = Duration::from_millis(1420);
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
 #[derive(Clone)]
-pub struct Deflector(Weak<TcpListener>);
+pub struct Deflector(Arc<Mutex<Vec<Weak<TcpListener>>>>);
 
 impl Deflector {
     pub fn new(listener: &Arc<TcpListener>) -> Self {
-        Self(Arc::downgrade(listener))
+        Self(Arc::new(Mutex::new(vec![Arc::downgrade(listener)])))
+    }
+
+    /// Includes another listener until it closes.
+    pub fn add(&self, listener: &Arc<TcpListener>) {
+        let mut listeners = self.listeners();
+        listeners.retain(|other| other.strong_count() > 0);
+        listeners.push(Arc::downgrade(listener));
+    }
+
+    fn listeners(&self) -> MutexGuard<'_, Vec<Weak<TcpListener>>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Runs until the future is dropped.
@@ -51,7 +62,7 @@ impl Deflector {
 
     /// Starts or stops ignoring connection attempts. Established connections are not affected.
     pub fn set(&self, is_deflecting: bool) {
-        if let Some(listener) = self.0.upgrade() {
+        for listener in self.listeners().iter().filter_map(Weak::upgrade) {
             require_ttl(listener, if is_deflecting { 255 } else { 0 });
         }
     }

@@ -2,6 +2,7 @@
 
 mod name_server;
 
+use super::fallback_port::FallbackPort;
 use super::{apps, sockets};
 use quorumscale_apps::Proxy;
 use quorumscale_cluster::Cluster;
@@ -15,9 +16,11 @@ use std::sync::Arc;
 use tokio_util::sync::CancellationToken;
 
 /// The hooks through which the TLS listeners pass connections to Funnel.
+#[derive(Default)]
 pub struct SharedPorts {
     pub main: PortSharing,
     pub relay: PortSharing,
+    pub fallback: PortSharing,
 }
 
 /// Starts the task that runs the ingress whenever Funnel is enabled or an application exists.
@@ -27,10 +30,11 @@ pub fn start(
     policies: &Arc<CompiledPolicies>,
     proxies: &Arc<TrustedProxies>,
     proxy: &Proxy,
+    fallback: &FallbackPort,
     stop: &CancellationToken,
 ) -> SharedPorts {
     if cluster.is_witness(cluster.id()) {
-        return SharedPorts { main: PortSharing::default(), relay: PortSharing::default() };
+        return SharedPorts::default();
     }
     let ingress = Ingress::new(Environment {
         cluster: cluster.clone(),
@@ -39,6 +43,7 @@ pub fn start(
         proxies: proxies.clone(),
         applications: apps::entrance(proxy, config, cluster, policies, stop),
         bind: sockets::bind_tcp,
+        shared_address: fallback.open_address(),
         name_server_problem: name_server::start(config, cluster, policies, stop),
     });
     spawn_cancellable(stop, ingress.clone().run());
@@ -47,7 +52,11 @@ pub fn start(
         let shared = ports.iter().find(|port| port.listener == listener);
         shared.map(|shared| share(ingress.clone(), shared.port)).unwrap_or_default()
     };
-    SharedPorts { main: sharing(FunnelListener::Main), relay: sharing(FunnelListener::Relay) }
+    SharedPorts {
+        main: sharing(FunnelListener::Main),
+        relay: sharing(FunnelListener::Relay),
+        fallback: fallback.address().map(FunnelListener::Own).map(sharing).unwrap_or_default(),
+    }
 }
 
 fn share(ingress: Ingress, port: u16) -> PortSharing {

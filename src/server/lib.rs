@@ -11,6 +11,7 @@ mod declared_routes;
 mod deflector;
 mod directory_permissions;
 mod dns_records;
+mod fallback_port;
 mod first_start;
 mod formation;
 mod former_url;
@@ -237,12 +238,22 @@ async fn serve(mut config: Config, attempt: &mut Option<Attempt>) -> Result<(), 
     let ports = sockets.listen()?;
     *attempt = None;
     let deflector = deflector::Deflector::new(&ports.public);
-    let shared_ports = funnel::start(&live, &cluster, &policies, &proxies, &proxy, &stop);
+    let fallback = fallback_port::FallbackPort::new(&config, live.clone(), cluster.clone());
+    let shared_ports = funnel::start(&live, &cluster, &policies, &proxies, &proxy, &fallback, &stop);
     let limiter = || listener_limiter::ListenerLimiter::new(config.limits, proxies.clone());
     let former_url = routers.former_url.clone();
     let tls =
         tls.map(|acceptor| listen::Tls { acceptor, sharing: shared_ports.main, former_url: Some(former_url.clone()) });
     let tls = tls.or_else(|| own_certificate.as_ref().map(own_certificate::listener));
+    let fallback = fallback.run(fallback_port::Handlers {
+        acceptor: tls.as_ref().map(|tls| tls.acceptor.clone()),
+        sharing: shared_ports.fallback,
+        public: routers.public.clone(),
+        limiter: limiter(),
+        deflector: deflector.clone(),
+        sites: sites.clone(),
+    });
+    spawn_cancellable(&stop, fallback);
     watchdog.watch([("main", tokio::runtime::Handle::current()), ("Raft", cluster.runtime())], deflector.clone());
     spawn_cancellable(&stop, deflector.run(cluster.clone(), live.clone()));
     let loopback =

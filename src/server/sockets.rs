@@ -161,8 +161,8 @@ pub async fn close_unless_serving(cluster: Cluster, close: CancellationToken) {
     close.cancel();
 }
 
-/// Returns an error if two of the configured TCP listeners need the same port, without binding them.
-pub fn check_listeners(config: &Config) -> Result<(), StartError> {
+/// Returns the TCP listeners that are always open, with their configuration keys.
+pub(super) fn tcp_listeners(config: &Config) -> Vec<(&'static str, SocketAddr)> {
     let relay = config.derp.server.as_ref().and_then(|section| match section.listener {
         RelayListener::Main => None,
         RelayListener::Own(addr) => Some(addr),
@@ -178,7 +178,12 @@ pub fn check_listeners(config: &Config) -> Result<(), StartError> {
         ("metrics_listen_addr", config.metrics_listen_addr),
         ("cluster.listen_addr", config.cluster.listen_addr),
     ];
-    let listeners: Vec<_> = listeners.into_iter().filter_map(|(key, addr)| Some((key, addr?))).collect();
+    listeners.into_iter().filter_map(|(key, addr)| Some((key, addr?))).collect()
+}
+
+/// Returns an error if two of the configured TCP listeners need the same port, without binding them.
+pub fn check_listeners(config: &Config) -> Result<(), StartError> {
+    let listeners = tcp_listeners(config);
     for (index, (key, addr)) in listeners.iter().enumerate() {
         if let Some((other_key, other)) = listeners[..index].iter().find(|(_, other)| overlaps(*addr, *other)) {
             let reason = format!("overlaps with {other_key} {other}: choose another port for one of them");
@@ -189,7 +194,7 @@ pub fn check_listeners(config: &Config) -> Result<(), StartError> {
 }
 
 /// Returns true if two listeners cannot both be bound. `[::]` includes IPv4, and port 0 selects any free port.
-fn overlaps(a: SocketAddr, b: SocketAddr) -> bool {
+pub(super) fn overlaps(a: SocketAddr, b: SocketAddr) -> bool {
     let includes =
         |wide: SocketAddr, other: SocketAddr| wide.ip().is_unspecified() && (wide.is_ipv6() || other.is_ipv4());
     a.port() != 0 && a.port() == b.port() && (a.ip() == b.ip() || includes(a, b) || includes(b, a))
@@ -209,6 +214,11 @@ fn tcp(key: &str, addr: SocketAddr) -> Result<TcpListener, StartError> {
 /// Binds a TCP listener. `[::]` includes IPv4.
 pub(super) fn bind_tcp(addr: SocketAddr) -> io::Result<TcpListener> {
     tcp_socket(addr, Wildcard::DualStack)
+}
+
+/// Returns the error that [`bind_tcp`] would, without keeping another program from the port even for a moment.
+pub(super) fn check_tcp(addr: SocketAddr) -> io::Result<()> {
+    bound(addr, Type::STREAM, Wildcard::DualStack).map(drop)
 }
 
 fn udp(key: &str, addr: SocketAddr) -> Result<UdpSocket, StartError> {

@@ -1,6 +1,8 @@
 //! A dead host or a sick replica never strands a client, and the status says so if it does. `make chaos ONLY=lasting`
 //! measures the same faults over five minutes.
 
+mod plain_http;
+
 use crate::support::deployment::{Access, Deployment, NAME, URL};
 use crate::support::lan::{TIMEOUT, address_of, host_of};
 use crate::support::{Cluster, Replica, Settings, Tailscaled, eventually};

@@ -1,4 +1,4 @@
-//! Three servers under one HTTPS name, set up as in docs/guides/client-access.md.
+//! Three servers under one name, set up as in docs/guides/client-access.md.
 
 use super::lan::{Lan, TIMEOUT, address_of, host_of};
 use super::{Process, Tailscaled, eventually, eventually_some};
@@ -15,7 +15,15 @@ const FRONT: u64 = 100;
 pub enum Access {
     VirtualIp,
     DnsName,
+    /// A DNS name without a certificate.
+    PlainName,
     HaProxy,
+}
+
+impl Access {
+    pub fn url(self) -> &'static str {
+        if self == Self::PlainName { "http://vpn.example.com:8080" } else { URL }
+    }
 }
 
 pub struct Deployment {
@@ -30,10 +38,12 @@ impl Deployment {
     pub async fn start(access: Access) -> Self {
         let cluster_config = match access {
             Access::VirtualIp => format!("  virtual_ip: {}\n", address_of(FRONT)),
-            Access::DnsName => String::new(),
+            Access::DnsName | Access::PlainName => String::new(),
             Access::HaProxy => format!("  load_balancer: true\ntrusted_proxies: [{}/32]\n", address_of(FRONT)),
         };
-        let lan = Lan::new(Some(URL), &(cluster_config + "tls_cert_path: ../tls.crt\ntls_key_path: ../tls.key\n"));
+        let tls =
+            if access == Access::PlainName { "" } else { "tls_cert_path: ../tls.crt\ntls_key_path: ../tls.key\n" };
+        let lan = Lan::new(Some(access.url()), &(cluster_config + tls));
         let mut this = Self { access, key: String::new(), balancer: None, lan };
         this.issue_certificate(2100);
         this.resolve_first(1);
@@ -50,12 +60,16 @@ impl Deployment {
 
     fn configure(&mut self, id: u64) {
         let (address, relay_port) = (address_of(host_of(id)), "    listen_addr: 0.0.0.0:8443\n");
-        self.lan.reconfigure(id, ":8080", ":443");
-        if self.access == Access::HaProxy {
-            self.lan.reconfigure(id, &format!("[{address}]"), "[]");
-            self.lan.reconfigure(id, relay_port, &format!("{relay_port}    ipv4: {address}\n"));
-        } else {
-            self.lan.reconfigure(id, relay_port, "");
+        if self.access != Access::PlainName {
+            self.lan.reconfigure(id, ":8080", ":443");
+        }
+        match self.access {
+            Access::HaProxy => {
+                self.lan.reconfigure(id, &format!("[{address}]"), "[]");
+                self.lan.reconfigure(id, relay_port, &format!("{relay_port}    ipv4: {address}\n"));
+            }
+            Access::VirtualIp | Access::DnsName => self.lan.reconfigure(id, relay_port, ""),
+            Access::PlainName => {}
         }
         let mut runner = self.command(host_of(id));
         runner.arg("WATCHDOG_USEC=10000000").arg(format!("NOTIFY_SOCKET={}", self.notify_socket(id).display()));
@@ -76,7 +90,7 @@ impl Deployment {
     }
 
     async fn wait_for_url(&self) {
-        let curl = ["curl", "-ksf", "--noproxy", "*", "-m", "1", &format!("{URL}/readyz")];
+        let curl = ["curl", "-ksf", "--noproxy", "*", "-m", "1", &format!("{}/readyz", self.access.url())];
         let responds = || self.command(host_of(1)).args(curl).output().is_ok_and(|output| output.status.success());
         eventually("server_url responds", TIMEOUT, responds).await;
     }
@@ -93,7 +107,7 @@ impl Deployment {
     /// Lists a replica's address first, if the name has one for each replica.
     pub fn resolve_first(&self, id: u64) {
         let hosts = match self.access {
-            Access::DnsName => (0..3).map(|offset| host_of((id + offset - 1) % 3 + 1)).collect(),
+            Access::DnsName | Access::PlainName => (0..3).map(|offset| host_of((id + offset - 1) % 3 + 1)).collect(),
             Access::VirtualIp | Access::HaProxy => vec![FRONT],
         };
         let text: String = hosts.into_iter().map(|host| format!("{} {NAME}\n", address_of(host))).collect();
@@ -121,10 +135,18 @@ impl Deployment {
         Tailscaled::start_through(self.command(host)).await
     }
 
+    /// Starts a client on a new host that tries plain HTTP before TLS, as all clients before 1.106 do.
+    pub async fn client_preferring_http(&mut self, host: u64) -> Tailscaled {
+        self.lan.add_host(host);
+        let mut command = self.command(host);
+        command.arg("TS_DISABLE_NOISE_PQ_HTTPS=true");
+        Tailscaled::start_through(command).await
+    }
+
     /// Starts a client on a new host, and joins as `host<N>`.
     pub async fn join(&mut self, host: u64) -> Tailscaled {
         let client = self.client(host).await;
-        client.join(URL, &format!("host{host}"), &self.key, &[]);
+        client.join(self.access.url(), &format!("host{host}"), &self.key, &[]);
         client
     }
 

@@ -73,6 +73,7 @@ pub enum Concern {
     /// This replica cannot connect to a service that another replica reaches.
     Outbound,
     Outside,
+    /// Clients of a plain HTTP URL cannot reconnect on port 443.
     PlainHttp,
     PolicyFile,
     PolicyNotDelivered,
@@ -141,7 +142,6 @@ impl Concern {
             | Self::JoinsUnverified
             | Self::NewRelease
             | Self::OrphanedCredentials
-            | Self::PlainHttp
             | Self::PolicyNotDelivered
             | Self::Upgrade
             | Self::WritesStalled => Placement::ClusterNote,

@@ -78,12 +78,12 @@ pub(super) fn metrics_listen_addr(reader: &mut Reader) -> Option<SocketAddr> {
 pub(super) fn server_url(reader: &mut Reader, listen_addr: SocketAddr, tls: bool) -> ServerUrl {
     let scheme = if tls { "https" } else { "http" };
     let url_for = |addr: SocketAddr| format!("{scheme}://{addr}").parse().expect("a socket address forms a valid URL");
-    let url = match reader.non_empty("server_url") {
+    match reader.non_empty("server_url") {
         Some(text) => match text.parse::<ServerUrl>() {
             Ok(url) => url,
             Err(error) => {
                 reader.problem("server_url", &text, error);
-                return url_for(SocketAddr::from(([127, 0, 0, 1], 8080)));
+                url_for(SocketAddr::from(([127, 0, 0, 1], 8080)))
             }
         },
         None if listen_addr.ip().is_unspecified() || listen_addr.port() == 0 => {
@@ -94,19 +94,27 @@ pub(super) fn server_url(reader: &mut Reader, listen_addr: SocketAddr, tls: bool
                 "must be set to the URL that clients connect to, because listen_addr has a wildcard address or port"
             };
             reader.problem("server_url", "", reason);
-            return url_for(SocketAddr::from(([127, 0, 0, 1], 8080)));
+            url_for(SocketAddr::from(([127, 0, 0, 1], 8080)))
         }
         None => url_for(listen_addr),
-    };
-    if !url.reconnects() {
+    }
+}
+
+pub(super) fn fallback_listen_addr(
+    reader: &mut Reader,
+    listen_addr: SocketAddr,
+    url: &ServerUrl,
+) -> Option<SocketAddr> {
+    let address = reader.listen_addr("fallback_listen_addr").unwrap_or(Some(SocketAddr::new(listen_addr.ip(), 443)));
+    if address.is_none() && !url.reconnects() {
         reader.warn(format!(
-            "server_url {:?} uses plain HTTP with a host name or a public address. Tailscale clients that reconnect \
-             within two minutes try only TLS on port 443, so they will stay offline. Use https:// with \
-             tls_letsencrypt_hostname, with tls_cert_path and tls_key_path, or behind a TLS-terminating proxy",
+            "fallback_listen_addr is off, and server_url {:?} uses plain HTTP with a host name or a public address. \
+             Tailscale clients that reconnect within two minutes try only TLS on port 443, so they stay offline unless \
+             a proxy forwards that port. Remove the key, or use https://",
             url.as_str()
         ));
     }
-    url
+    address
 }
 
 pub(super) fn trusted_proxies(reader: &mut Reader) -> Vec<IpNet> {

@@ -76,6 +76,7 @@ pub(super) fn config(reader: &mut Reader, source: Source, root: bool) -> Config 
         file: None,
         source,
         values: Default::default(),
+        fallback_listen_addr: general::fallback_listen_addr(reader, listen_addr, &server_url),
         metrics_listen_addr: general::metrics_listen_addr(reader),
         trusted_proxies: general::trusted_proxies(reader),
         unix_socket: general::unix_socket(reader, &data_dir, root),

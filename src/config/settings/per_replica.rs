@@ -15,6 +15,10 @@ declare! {
     LISTEN_ADDR: ListenAddr = "listen_addr", Value("127.0.0.1:8080"),
         "The address of the main listener, which serves clients, the API and the console.",
         in_headscale();
+    FALLBACK_LISTEN_ADDR: ListenAddr = "fallback_listen_addr", Derived("port 443 on the IP address of listen_addr"),
+        "The address for clients that reconnect with TLS on port 443. It is only opened if the port is free, and \
+         server_url uses plain HTTP with a host name or a public address. An empty string turns it off.",
+        example(":443");
     METRICS_LISTEN_ADDR: ListenAddr = "metrics_listen_addr", Unset,
         "The address for metrics, /livez, /readyz and debug pages. Metrics are served without authentication.",
         example("127.0.0.1:9090"), in_headscale();

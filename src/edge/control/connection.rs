@@ -2,7 +2,7 @@
 
 use super::admission::{EvictionPermit, HandshakePermit};
 use super::noise::NoiseStream;
-use super::reuse::{self, Transport};
+use super::reuse::{self, Redialer, Transport};
 use super::{Shared, ViaFormerUrl};
 use axum::response::Response;
 use bytes::Bytes;
@@ -10,7 +10,7 @@ use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt, StreamExt};
 use quorumscale_http2::{Handler, Reuse, Timeouts};
-use quorumscale_netmap::ClientActivity;
+use quorumscale_netmap::{ClientActivity, Redial};
 use quorumscale_tailcfg::{CapVer, MachineKey, PrivateKey};
 use quorumscale_util::boxed;
 use quorumscale_web::{LocalIp, request_id};
@@ -98,6 +98,8 @@ struct MachineHandler {
     arrival: Arrival,
     /// The limit for a client that can redial.
     reuse: Reuse,
+    /// Set if the client's URL may be one that depends on port 443.
+    redialer: Option<Box<Redialer>>,
     activity: ClientActivity,
     /// Held until the client proves that it has the session keys. Boxed because the handler lives much longer.
     handshake: Option<Box<HandshakePermit>>,
@@ -121,8 +123,20 @@ impl Handler for MachineHandler {
             request.extensions_mut().insert(ViaFormerUrl);
         }
         // A proxy may have rewritten the headers of the upgrade, but not those of this request.
-        *can_redial = reuse::can_redial(&request, *transport, &self.shared.server_url.get());
-        self.activity.describe(*can_redial, *is_on_virtual_ip);
+        let server_url = self.shared.server_url.get();
+        *can_redial = reuse::can_redial(&request, *transport, &server_url);
+        let is_go = reuse::is_go(request.headers());
+        if is_go && (!*can_redial || *transport == Transport::Tls && !server_url.starts_with("https:")) {
+            let ClientMachine { machine_key, ip, .. } = self.peer;
+            let redialer = self.redialer.get_or_insert_with(|| Box::new(self.shared.redialers.enter(machine_key, ip)));
+            *can_redial = redialer.is_proven(*can_redial);
+        }
+        let redial = match (*can_redial, is_go) {
+            (true, _) => Redial::Works,
+            (false, true) => Redial::Untested,
+            (false, false) => Redial::Unsupported,
+        };
+        self.activity.describe(redial, *is_on_virtual_ip);
         // A map request follows a registration immediately.
         if !request.uri().path().ends_with("/machine/register") {
             self.reuse = reuse::after_request(self.peer.version);
@@ -142,6 +156,9 @@ impl Handler for MachineHandler {
     }
 
     fn reuse(&mut self) -> Reuse {
+        if let Some(redialer) = self.redialer.as_ref().filter(|_| !self.arrival.can_redial) {
+            self.arrival.can_redial = redialer.is_proven(self.activity.can_redial());
+        }
         if !self.arrival.can_redial || !reuse::is_limited(&self.shared.cluster) {
             return Reuse::Unlimited;
         }
@@ -183,6 +200,7 @@ pub(super) fn spawn<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
         shared,
         arrival,
         reuse: Reuse::Brief,
+        redialer: None,
         peer,
         activity: stream.activity(),
         handshake: Some(Box::new(permits.handshake)),

@@ -104,6 +104,7 @@ pub fn router_with(
 ) -> Router {
     let shared = Arc::new(Shared {
         dropped_upgrades: Default::default(),
+        redialers: Default::default(),
         machine: Arc::new(machine::Dispatcher { cluster: options.cluster.clone(), default, hosted }),
         quorum: options.cluster.quorum(),
         cluster: options.cluster,
@@ -140,6 +141,7 @@ struct Shared {
     connections: Arc<Semaphore>,
     admission: Admission,
     dropped_upgrades: dropped_upgrades::DroppedUpgrades,
+    redialers: reuse::Redialers,
 }
 
 #[cfg(test)]

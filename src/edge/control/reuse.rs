@@ -2,13 +2,20 @@
 //!
 //! The Go client never pings. When its replica's host dies, it abandons its map stream after two minutes, but then
 //! retries on any connection that it still has, until TCP gives up a quarter of an hour later.
+//!
+//! The client of a plain HTTP URL may dial only port 443 next, which a firewall can block. It keeps its connections until
+//! it has been seen to get through ([`Redialers`]).
 
 use super::ViaFormerUrl;
 use http::{Extensions, HeaderMap, Request, header};
 use quorumscale_cluster::Cluster;
 use quorumscale_config::ServerUrl;
 use quorumscale_http2::Reuse;
-use quorumscale_tailcfg::CapVer;
+use quorumscale_tailcfg::{CapVer, MachineKey};
+use std::collections::HashMap;
+use std::net::IpAddr;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// Tailscale 1.90, the first release that retries a request if GOAWAY arrives after it has chosen the connection.
 const RETRIES_AFTER_GOAWAY: CapVer = CapVer(130);
@@ -50,7 +57,50 @@ pub(super) fn can_redial<B>(request: &Request<B>, transport: Transport, server_u
     is_go(request.headers()) && (transport == Transport::Tls || url_allows() == Some(true))
 }
 
-fn is_go(headers: &HeaderMap) -> bool {
+/// The clients that depend on port 443, for as long as they have a connection to this replica. A client that restarts
+/// or changes networks is therefore tested again.
+#[derive(Clone, Default)]
+pub(super) struct Redialers(Arc<Mutex<HashMap<Origin, Arc<AtomicBool>>>>);
+
+type Origin = (MachineKey, IpAddr);
+
+/// One connection's share in the knowledge about its client.
+pub(super) struct Redialer {
+    all: Redialers,
+    origin: Origin,
+    is_proven: Arc<AtomicBool>,
+}
+
+impl Redialers {
+    pub fn enter(&self, machine: MachineKey, ip: IpAddr) -> Redialer {
+        let is_proven = self.lock().entry((machine, ip)).or_default().clone();
+        Redialer { all: self.clone(), origin: (machine, ip), is_proven }
+    }
+
+    fn lock(&self) -> MutexGuard<'_, HashMap<Origin, Arc<AtomicBool>>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Redialer {
+    /// Adds this connection's evidence, and returns true if any of the client's connections has some.
+    pub fn is_proven(&self, has_evidence: bool) -> bool {
+        self.is_proven.fetch_or(has_evidence, Ordering::Relaxed) || has_evidence
+    }
+}
+
+impl Drop for Redialer {
+    fn drop(&mut self) {
+        let mut all = self.all.lock();
+        // Release the reference under the lock, so that the last of two connections sees that it is the last.
+        drop(std::mem::take(&mut self.is_proven));
+        if all.get(&self.origin).is_some_and(|shared| Arc::strong_count(shared) == 1) {
+            all.remove(&self.origin);
+        }
+    }
+}
+
+pub(super) fn is_go(headers: &HeaderMap) -> bool {
     headers.get(header::USER_AGENT).is_some_and(|agent| agent.as_bytes().starts_with(b"Go-http-client/"))
 }
 
@@ -69,6 +119,19 @@ pub(super) fn is_limited(cluster: &Cluster) -> bool {
 mod tests {
     use super::Transport::{FormerUrl, Plain, Tls};
     use super::*;
+
+    #[test]
+    fn evidence_is_shared_by_one_clients_open_connections() {
+        let (all, machine) = (Redialers::default(), MachineKey([1; 32]));
+        let enter = |host| all.enter(machine, [192, 0, 2, host].into());
+        let (stream, update) = (enter(1), enter(1));
+        assert!(!update.is_proven(false));
+        assert!(stream.is_proven(true) && update.is_proven(false));
+        assert!(!enter(2).is_proven(false), "another network may have another firewall");
+        drop((stream, update));
+        assert!(all.lock().is_empty());
+        assert!(!enter(1).is_proven(false));
+    }
 
     #[test]
     fn only_clients_whose_next_dial_works_can_redial() {

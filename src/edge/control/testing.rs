@@ -55,6 +55,7 @@ fn app(cluster: Cluster, machine: Router, limits: Limits) -> (Router, watch::Sen
         connections,
         admission,
         dropped_upgrades: Default::default(),
+        redialers: Default::default(),
     };
     (routes(Arc::new(shared)), quorum, stop)
 }

@@ -61,6 +61,8 @@ pub struct Environment {
     pub applications: Entrance,
     /// Opens a listener in the same way as the replica's other listeners.
     pub bind: fn(SocketAddr) -> io::Result<TcpListener>,
+    /// An address that another listener has open for now. That listener calls [`Ingress::divert`].
+    pub shared_address: tokio::sync::watch::Receiver<Option<SocketAddr>>,
     /// The reason that this replica can't serve the public names, if it is supposed to.
     pub name_server_problem: tokio::sync::watch::Receiver<Option<String>>,
 }

@@ -76,6 +76,7 @@ async fn bind(env: &Environment, port: u16, addr: SocketAddr, health: &Health) -
                 health.set_port(port, Ok(()));
                 return listener;
             }
+            Err(_) if *env.shared_address.borrow() == Some(addr) => health.set_port(port, Ok(())),
             Err(source) => health.set_port(port, Err(BindError { port, addr, source })),
         }
         tokio::time::sleep(BIND_RETRY).await;

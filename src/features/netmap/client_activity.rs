@@ -1,7 +1,7 @@
 //! Detects activity from a client, and prompts it with HTTP/2 pings.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU32, Ordering};
 use std::time::Duration;
 
 /// The polling interval. Few connections are ever waited on, so polling them is cheaper than sending a notification for
@@ -17,9 +17,20 @@ struct Activity {
     received: AtomicU32,
     wants_ping: AtomicBool,
     wants_close: AtomicBool,
-    can_redial: AtomicBool,
+    /// A [`Redial`].
+    redial: AtomicU8,
     is_on_virtual_ip: AtomicBool,
     is_retired: AtomicBool,
+}
+
+/// Whether a client can open another connection at any time. A connection only moves to later variants.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Redial {
+    Unsupported,
+    /// The client would have to reach port 443.
+    Untested,
+    Fails,
+    Works,
 }
 
 /// A ping that is awaiting the client's response.
@@ -46,8 +57,8 @@ impl ClientActivity {
     }
 
     /// Records whether the client can open another connection at any time, and whether this one is to the virtual IP.
-    pub fn describe(&self, can_redial: bool, is_on_virtual_ip: bool) {
-        self.0.can_redial.store(can_redial, Ordering::Relaxed);
+    pub fn describe(&self, redial: Redial, is_on_virtual_ip: bool) {
+        self.record_redial(redial);
         self.0.is_on_virtual_ip.store(is_on_virtual_ip, Ordering::Relaxed);
     }
 
@@ -61,8 +72,16 @@ impl ClientActivity {
         self.request_ping().answered()
     }
 
-    pub(super) fn can_redial(&self) -> bool {
-        self.0.can_redial.load(Ordering::Relaxed)
+    pub fn can_redial(&self) -> bool {
+        self.has_redial(Redial::Works)
+    }
+
+    pub(super) fn has_redial(&self, redial: Redial) -> bool {
+        self.0.redial.load(Ordering::Relaxed) == redial as u8
+    }
+
+    pub(super) fn record_redial(&self, redial: Redial) {
+        self.0.redial.fetch_max(redial as u8, Ordering::Relaxed);
     }
 
     pub(super) fn is_on_virtual_ip(&self) -> bool {

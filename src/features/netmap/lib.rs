@@ -9,6 +9,7 @@
 //! | `registry`, `session` | Tracks this replica's streams. A node is online while it has a session |
 //! | `service_audience`, `funnel_audience` | Finds the streams that a change to a service or to Funnel affects |
 //! | `ping`, `c2n` | Sends pings and requests to clients, and waits for their responses |
+//! | `redial` | Tests whether the client of a plain HTTP URL can open another connection |
 //! | `stream_calls` | Passes a client's requests on to the replica that has its stream |
 //! | `placement` | Moves a client's stream or its relayed traffic to another replica |
 //! | `handover` | Paces a stopping replica's clients, and determines why a client connects |
@@ -84,6 +85,7 @@ mod policy_delivery;
 mod priority;
 mod propagation_timer;
 mod reconnect_storm;
+mod redial;
 mod registry;
 mod render;
 mod report_batcher;
@@ -100,7 +102,7 @@ mod update_scheduler;
 // For benchmarks; not a stable interface.
 pub use bench::{FanOutBench, FanOutCost, RenderBench, compressed_len};
 pub use c2n::{VipService, VipServices};
-pub use client_activity::ClientActivity;
+pub use client_activity::{ClientActivity, Redial};
 pub use frame::frame as frame_message;
 pub use handover::hand_over;
 pub use ping::PingOutcome;

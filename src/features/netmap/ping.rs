@@ -67,7 +67,7 @@ impl PendingPings {
         (PingGuard { pings: self, name }, answered)
     }
 
-    fn answered(&self, name: &str, machine: &MachineKey) -> bool {
+    pub fn answered(&self, name: &str, machine: &MachineKey) -> bool {
         let mut waiting = lock(&self.waiting);
         if waiting.get(name).is_none_or(|ping| ping.machine != *machine) {
             return false;
@@ -79,21 +79,26 @@ impl PendingPings {
 impl Inner {
     /// Pings the client of one stream. Returns `None` if the stream ends first.
     pub async fn ping(&self, target: PingTarget, time_limit: Duration) -> Option<PingOutcome> {
-        let machine = self.cluster.view().node(target.session.node)?.machine_key;
         let started = Instant::now();
         let answered = if target.activity.is_retired() {
             let ping = target.activity.request_ping();
             target.mailbox.wake_connection();
             tokio::time::timeout(time_limit, ping.answered()).await.is_ok()
         } else {
-            let (ping, response) = self.pings.add(machine);
-            let host = target.host.as_deref().unwrap_or(ANY_HOST);
-            target.mailbox.ping(format!("https://{host}/machine/ping/{}", ping.name));
-            tokio::time::timeout(time_limit, response).await.inspect(|_| target.mailbox.record_ping_response()).is_ok()
+            self.request_url(&target, target.host.as_deref().unwrap_or(ANY_HOST), time_limit).await?
         };
         let took = answered.then(|| started.elapsed());
         let is_open = answered || self.registry.has_session(target.session);
         is_open.then_some(PingOutcome { session: target.session, took })
+    }
+
+    /// Asks a client to request a URL on `host`, and returns whether it did. Returns `None` if its node was deleted.
+    pub async fn request_url(&self, target: &PingTarget, host: &str, time_limit: Duration) -> Option<bool> {
+        let (ping, response) = self.pings.add(self.cluster.view().node(target.session.node)?.machine_key);
+        target.mailbox.ping(format!("https://{host}/machine/ping/{}", ping.name));
+        Some(
+            tokio::time::timeout(time_limit, response).await.inspect(|_| target.mailbox.record_ping_response()).is_ok(),
+        )
     }
 }
 

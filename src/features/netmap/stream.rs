@@ -1,6 +1,6 @@
 //! Drives one map stream: waits on its mailbox, renders the latest state, and frames the result.
 
-use super::client_activity::ClientActivity;
+use super::client_activity::{ClientActivity, Redial};
 use super::full_map_limiter::{FullMapPermit, MapTransfer};
 use super::mailbox::StreamEnd;
 use super::meters::METERS;
@@ -205,6 +205,9 @@ impl Stream {
         if std::mem::take(&mut self.is_first) {
             METERS.sent_full.increment(1);
             self.session.replace_older();
+            if self.activity.has_redial(Redial::Untested) {
+                self.inner.test_redial(self.session.stream);
+            }
         }
         if let Some(part) = self.next_part() {
             return Some(part);

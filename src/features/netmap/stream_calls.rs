@@ -21,6 +21,7 @@ use std::sync::Arc;
 pub(super) enum StreamCall {
     C2nResponse { name: String, machine: MachineKey, base64: String },
     LockHead { node: NodeId, head: Option<AumHash> },
+    PingResponse { name: String, machine: MachineKey },
 }
 
 impl Call for StreamCall {
@@ -38,6 +39,7 @@ pub(super) fn serve(inner: &Arc<Inner>) {
                 inner.c2n.respond(&name, &machine, BASE64_STANDARD.decode(base64).ok()?.into())
             }
             StreamCall::LockHead { node, head } => inner.record_lock_head(node, head),
+            StreamCall::PingResponse { name, machine } => inner.pings.answered(&name, &machine),
         })
     });
 }
@@ -57,6 +59,14 @@ impl Inner {
 }
 
 impl Hub {
+    /// Like [`Hub::answered`], for a ping that any replica has sent.
+    pub async fn route_ping_response(&self, name: String, machine: MachineKey) -> bool {
+        self.answered(&name, &machine) || {
+            let nodes = self.inner.cluster.view().nodes_of_machine(&machine).map(|node| node.id).collect();
+            Arc::clone(&self.inner).call_streams(nodes, StreamCall::PingResponse { name, machine }).await
+        }
+    }
+
     /// Like [`Hub::c2n_response`], for a request that any replica has sent.
     pub async fn route_c2n_response(&self, name: String, machine: MachineKey, mut response: Bytes) -> bool {
         if self.c2n_response(&name, &machine, response.clone()) {

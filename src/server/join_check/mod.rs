@@ -78,7 +78,6 @@ impl JoinCheck {
         self.passing.send_replace(is_saved.then(BTreeSet::new));
         let (mut last, mut since) = (None, Instant::now());
         loop {
-            self.cluster.report(Concern::PlainHttp, self.plain_http_warning());
             let round = self.round().await;
             if !is_saved && self.passing.borrow().is_some() {
                 is_saved = tokio::fs::write(&file, &url).await.is_ok();
@@ -177,15 +176,5 @@ impl JoinCheck {
     fn own_listener(&self) -> SocketAddr {
         let listener = self.file.listen_addr;
         if listener.ip().is_unspecified() { ([127, 0, 0, 1], listener.port()).into() } else { listener }
-    }
-
-    fn plain_http_warning(&self) -> Option<String> {
-        (!self.url.reconnects() && self.cluster.peer_addresses().len() > 1).then(|| {
-            format!(
-                "server_url {} uses plain HTTP with a host name or a public address, so clients can take 18 minutes to \
-                 leave a dead host. Move to HTTPS; see docs/guides/client-access.md",
-                self.url
-            )
-        })
     }
 }

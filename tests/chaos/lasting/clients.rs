@@ -3,7 +3,7 @@
 //! Each relay is the home of one idle client and of one monitored server. A monitoring host sends to all three servers
 //! throughout. The idle clients exchange nothing until the fault, and then each sends to the next.
 
-use crate::support::deployment::{Deployment, URL};
+use crate::support::deployment::Deployment;
 use crate::support::lan::TIMEOUT;
 use crate::support::{Tailscaled, eventually};
 use crate::traffic::Successes;
@@ -38,7 +38,7 @@ impl Clients {
                 "ip -6 address flush dev eth0; iptables -w -A INPUT -i eth0 -p udp ! --sport 3478 -j DROP",
             );
             let client = Tailscaled::start_with_device(deployment.command(host)).await;
-            client.join(URL, &format!("node{node}"), &deployment.key, &["--netfilter-mode=off"]);
+            client.join(deployment.access.url(), &format!("node{node}"), &deployment.key, &["--netfilter-mode=off"]);
             let map: serde_json::Value = serde_json::from_str(&run(&client, &["debug", "derp-map"])).unwrap();
             let home = map["Regions"].as_object().unwrap().keys().nth(node as usize % 3).unwrap();
             run(&client, &["debug", "force-prefer-derp", home]);

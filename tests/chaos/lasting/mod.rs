@@ -5,7 +5,7 @@
 
 mod clients;
 
-use crate::support::deployment::{Access, Deployment, URL};
+use crate::support::deployment::{Access, Deployment};
 use crate::support::lan::{TIMEOUT, address_of, host_of};
 use crate::support::{Tailscaled, eventually};
 use clients::Clients;
@@ -42,15 +42,21 @@ const FAULTS: [(&str, Fault); 5] = [
     ("a removed replica stays up", Fault::Removed),
     ("a new replica waits in its place", Fault::Waiting),
 ];
-const SETUPS: [(&str, Access); 3] =
-    [("virtual IP", Access::VirtualIp), ("DNS name", Access::DnsName), ("HAProxy", Access::HaProxy)];
+const SETUPS: [(&str, Access); 4] = [
+    ("virtual IP", Access::VirtualIp),
+    ("DNS name", Access::DnsName),
+    ("plain HTTP", Access::PlainName),
+    ("HAProxy", Access::HaProxy),
+];
 const COLUMNS: [&str; 4] = ["maps", "joins", "idle", "monitor"];
 
 fn selected(wanted: &str) -> impl Iterator<Item = (String, Fault, Access)> {
     let all = FAULTS
         .into_iter()
         .flat_map(|(name, fault)| SETUPS.map(|(setup, access)| (format!("{name}, {setup}"), fault, access)));
-    all.filter(move |(name, ..)| name.contains(wanted))
+    // Plain HTTP only changes how a client dials again.
+    let is_distinct = |fault, access| access != Access::PlainName || matches!(fault, Fault::PowerLoss | Fault::CutOff);
+    all.filter(move |(name, fault, access)| name.contains(wanted) && is_distinct(*fault, *access))
 }
 
 pub fn any_match(wanted: &str) -> bool {
@@ -92,7 +98,8 @@ pub async fn run(wanted: &str) -> bool {
 /// Returns the gaps in seconds at which a mechanism has failed. They leave room for a busy machine, but are below the
 /// clients' own timeouts.
 fn limits(fault: Fault, access: Access) -> [u64; 4] {
-    [if (fault, access) == (Fault::PowerLoss, Access::DnsName) { 135 } else { 20 }, 30, 20, 20]
+    let waits_for_watchdog = fault == Fault::PowerLoss && matches!(access, Access::DnsName | Access::PlainName);
+    [if waits_for_watchdog { 135 } else { 20 }, 30, 20, 20]
 }
 
 async fn drill(fault: Fault, access: Access) -> [Duration; 4] {
@@ -177,7 +184,8 @@ async fn start_newcomers(deployment: &mut Deployment, first_host: u64) -> [Tails
 fn join(deployment: &Deployment, clients: [Tailscaled; 3]) -> Vec<JoinHandle<Duration>> {
     let join = |client: Tailscaled| {
         let (key, start) = (format!("--authkey={}", deployment.key), Instant::now());
-        std::thread::spawn(move || client.up(URL, &[&key]).map(|_| start.elapsed()).expect("the new client joins"))
+        let url = deployment.access.url();
+        std::thread::spawn(move || client.up(url, &[&key]).map(|_| start.elapsed()).expect("the new client joins"))
     };
     clients.map(join).into()
 }

@@ -12,5 +12,5 @@ pub(super) async fn endpoint(
     Extension(peer): Extension<ClientMachine>,
     Path(name): Path<String>,
 ) -> StatusCode {
-    if hub.answered(&name, &peer.machine_key) { StatusCode::OK } else { StatusCode::NOT_FOUND }
+    if hub.route_ping_response(name, peer.machine_key).await { StatusCode::OK } else { StatusCode::NOT_FOUND }
 }

@@ -1,0 +1,39 @@
+//! Tests whether the client of a plain HTTP URL can open another connection, without risking the one that it has.
+//!
+//! The Go client keeps a connection for each host name, so a ping with a new name makes it dial. Within two minutes of a
+//! dial it only tries port 443, so the second of two pings shows whether that port works.
+
+use super::client_activity::Redial;
+use super::registry::StreamId;
+use super::{Hub, Inner};
+use quorumscale_util::boxed;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// Longer than a client tries to connect with a dial plan.
+const TIME_LIMIT: Duration = Duration::from_secs(20);
+
+impl Inner {
+    /// Starts the test for a stream's connection.
+    pub fn test_redial(self: &Arc<Self>, stream: StreamId) {
+        let Some(target) = self.registry.ping_target(stream) else { return };
+        let inner = self.clone();
+        boxed::spawn(async move {
+            for _ in 0..2 {
+                let host = format!("dial-{:016x}.invalid", rand::random::<u64>());
+                if inner.request_url(&target, &host, TIME_LIMIT).await != Some(true) {
+                    return target.activity.record_redial(Redial::Fails);
+                }
+            }
+            target.activity.record_redial(Redial::Works);
+            target.mailbox.wake_connection();
+        });
+    }
+}
+
+impl Hub {
+    /// Returns the number of connected clients that have failed the test.
+    pub fn clients_that_cannot_redial(&self) -> usize {
+        self.inner.registry.nodes_where(|connection| connection.has_redial(Redial::Fails)).len()
+    }
+}

@@ -1,0 +1,216 @@
+//! Serves the control protocol with TLS on port 443, for the clients of a plain HTTP URL.
+//!
+//! Unless its URL has a private address, a client that has dialed in the last two minutes only tries that port. It
+//! doesn't verify the certificate there, because the Noise handshake authenticates the server.
+//!
+//! No one has asked for this port, so a program that has used it before keeps it, even if it starts later after a reboot.
+
+use super::deflector::Deflector;
+use super::listener_limiter::ListenerLimiter;
+use super::tailnets::Sites;
+use super::{listen, sockets};
+use axum::Router;
+use axum::extract::Request;
+use axum::response::IntoResponse;
+use quorumscale_certificates::self_signed::SelfSigned;
+use quorumscale_cluster::{Cluster, Concern};
+use quorumscale_config::{Config, FunnelListener, LiveConfig, ServerUrl};
+use quorumscale_derp::PortSharing;
+use quorumscale_util::boxed;
+use std::io;
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::net::TcpListener;
+use tokio::sync::watch;
+use tokio::time::Instant;
+use tokio_rustls::TlsAcceptor;
+use tokio_util::sync::CancellationToken;
+use tower::ServiceExt;
+
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// The file in `data_dir` that exists while the port belongs to another program.
+const TAKEN_FILE: &str = "fallback-port-taken";
+/// How long that program may be stopped before it loses the port.
+const RESERVED_FOR: Duration = Duration::from_secs(10 * 60);
+
+pub struct FallbackPort {
+    cluster: Cluster,
+    config: LiveConfig,
+    /// `None` if the port is turned off, or this replica's configuration gives it to another listener.
+    address: Option<SocketAddr>,
+    taken_file: PathBuf,
+    /// When another program was last seen on the port.
+    taken_at: Option<Instant>,
+    listener: Option<Arc<TcpListener>>,
+    /// The address while it is open. Funnel then gets its connections from this listener.
+    open: watch::Sender<Option<SocketAddr>>,
+}
+
+/// The parts that serve the port's connections.
+pub struct Handlers {
+    /// The main listener's certificate, if it has one.
+    pub acceptor: Option<TlsAcceptor>,
+    pub sharing: PortSharing,
+    pub public: Router,
+    pub limiter: ListenerLimiter,
+    pub deflector: Deflector,
+    pub sites: Arc<Sites>,
+}
+
+#[derive(Debug, thiserror::Error)]
+enum PortError {
+    #[error("another program uses it. If that is a proxy for this replica, set fallback_listen_addr to \"\"")]
+    Taken,
+    #[error("{0}. Run the replica with CAP_NET_BIND_SERVICE, or forward port 443 to a higher fallback_listen_addr")]
+    Forbidden(io::Error),
+    #[error("{0}. Check fallback_listen_addr")]
+    Other(io::Error),
+}
+
+impl FallbackPort {
+    /// Opens the port at once if it is needed, before Funnel can.
+    pub fn new(file: &Config, config: LiveConfig, cluster: Cluster) -> Self {
+        let taken_file = file.data_dir.join(TAKEN_FILE);
+        let taken_at = taken_file.exists().then(Instant::now);
+        let (address, open) = (address(file), watch::Sender::new(None));
+        let mut port = Self { cluster, config, address, taken_file, taken_at, listener: None, open };
+        // The first check reports the error.
+        let _ = port.reconcile();
+        port
+    }
+
+    pub fn address(&self) -> Option<SocketAddr> {
+        self.address
+    }
+
+    pub fn open_address(&self) -> watch::Receiver<Option<SocketAddr>> {
+        self.open.subscribe()
+    }
+
+    /// Runs until the future is dropped.
+    pub async fn run(mut self, handlers: Handlers) {
+        let mut serving = None;
+        loop {
+            let result = self.reconcile();
+            match (&self.listener, &serving) {
+                (Some(listener), None) => serving = Some(handlers.serve(listener).drop_guard()),
+                (None, _) => serving = None,
+                _ => {}
+            }
+            let stranded = handlers.sites.hubs().iter().map(|hub| hub.clients_that_cannot_redial()).sum();
+            self.cluster.report(Concern::PlainHttp, self.problem(result.err(), stranded));
+            self.cluster.metronome().tick(CHECK_INTERVAL).await;
+        }
+    }
+
+    fn is_needed(&self) -> bool {
+        let is_plain = |url: &str| url.parse::<ServerUrl>().is_ok_and(|url| !url.reconnects());
+        let serves_clients = !self.cluster.is_witness(self.cluster.id()) && !self.cluster.is_removed();
+        serves_clients
+            && (!self.config.borrow().server_url.reconnects() || self.cluster.view().former_urls().any(is_plain))
+    }
+
+    /// Opens or closes the port.
+    fn reconcile(&mut self) -> Result<(), PortError> {
+        let wanted = self.address.filter(|_| self.is_needed());
+        match wanted {
+            None => self.listener = None,
+            Some(address) if self.listener.is_none() => {
+                self.listener = Some(Arc::new(self.take(address)?));
+                tracing::info!("listening on {address} for the clients that reconnect with TLS");
+            }
+            Some(_) => {}
+        }
+        self.open.send_replace(wanted);
+        Ok(())
+    }
+
+    fn take(&mut self, address: SocketAddr) -> Result<TcpListener, PortError> {
+        let is_reserved = self.taken_at.is_some_and(|time| time.elapsed() < RESERVED_FOR);
+        let result =
+            if is_reserved { sockets::check_tcp(address).map(|()| None) } else { sockets::bind_tcp(address).map(Some) };
+        match result {
+            Ok(Some(listener)) => {
+                // Without the file, the port is only taken sooner after a restart.
+                let _ = self.taken_at.take().map(|_| std::fs::remove_file(&self.taken_file));
+                Ok(listener)
+            }
+            Ok(None) => Err(PortError::Taken),
+            Err(error) if error.kind() == io::ErrorKind::AddrInUse => {
+                // This replica's own ingress has the port if server_url has changed since it started.
+                if !self.cluster.view().is_ingress_enabled() && self.taken_at.replace(Instant::now()).is_none() {
+                    let _ = std::fs::write(&self.taken_file, "");
+                }
+                Err(PortError::Taken)
+            }
+            Err(error) if error.kind() == io::ErrorKind::PermissionDenied => Err(PortError::Forbidden(error)),
+            Err(error) => Err(PortError::Other(error)),
+        }
+    }
+
+    /// `stranded` is the number of clients that were asked to dial again, and didn't arrive.
+    fn problem(&self, error: Option<PortError>, stranded: usize) -> Option<String> {
+        const EFFECT: &str =
+            "cannot reconnect after a failure, because a plain HTTP server_url makes them dial port 443";
+        let has_peers = self.cluster.peer_addresses().len() > 1;
+        match (error, self.address) {
+            (Some(error), Some(address)) if has_peers || stranded > 0 => {
+                Some(format!("its clients {EFFECT}, and it cannot listen on {address}: {error}"))
+            }
+            _ if stranded > 0 => Some(format!(
+                "{stranded} of its clients {EFFECT}, which they don't reach. Open or forward that port and restart those \
+                 clients, or move to HTTPS (docs/guides/client-access.md)"
+            )),
+            _ => None,
+        }
+    }
+}
+
+/// Returns the address to listen on. If Funnel would open the same port, its address is used, so that they can share it.
+fn address(file: &Config) -> Option<SocketAddr> {
+    let wanted = file.fallback_listen_addr?;
+    if sockets::tcp_listeners(file).iter().any(|(_, other)| sockets::overlaps(wanted, *other)) {
+        return None;
+    }
+    let of_funnel = file.funnel.ports.iter().find_map(|port| match port.listener {
+        FunnelListener::Own(other) if sockets::overlaps(wanted, other) => Some(other),
+        _ => None,
+    });
+    Some(of_funnel.unwrap_or(wanted))
+}
+
+impl Handlers {
+    /// Serves a listener until the returned token is canceled.
+    fn serve(&self, listener: &Arc<TcpListener>) -> CancellationToken {
+        let stop = CancellationToken::new();
+        let temporary = || SelfSigned::new(Vec::new()).map(|certificate| certificate.acceptor());
+        match self.acceptor.clone().map_or_else(temporary, Ok) {
+            Ok(acceptor) => {
+                self.deflector.add(listener);
+                let tls = listen::Tls { acceptor, sharing: self.sharing.clone(), former_url: None };
+                boxed::spawn(listen::tcp(
+                    listener.clone(),
+                    Some(tls),
+                    self.router(),
+                    self.limiter.clone(),
+                    stop.clone(),
+                ));
+            }
+            Err(error) => tracing::error!(%error, "cannot create a certificate for fallback_listen_addr"),
+        }
+        stop
+    }
+
+    /// Returns a router for the control protocol only, because a firewall may be meant to hide the console and the API.
+    fn router(&self) -> Router {
+        let public = self.public.clone();
+        Router::new().fallback(move |request: Request| async move {
+            match request.uri().path() {
+                "/ts2021" => public.oneshot(request).await,
+                _ => Ok((http::StatusCode::NOT_FOUND, "This port only serves Tailscale clients.\n").into_response()),
+            }
+        })
+    }
+}

@@ -1,0 +1,78 @@
+//! The clients of a plain HTTP URL with a host name reconnect on port 443, which the replicas open if it is free.
+
+use crate::support::deployment::{Access, Deployment};
+use crate::support::lan::{TIMEOUT, address_of, host_of};
+use crate::support::{Process, Tailscaled, eventually};
+use std::time::Duration;
+
+const URL: &str = "http://vpn.example.com:8080";
+
+async fn rename(deployment: &Deployment, client: &Tailscaled, via: u64, name: &str) {
+    client.tailscale(&["set", &format!("--hostname={name}")]);
+    eventually("the update arrives", TIMEOUT, || deployment.lan.cli(via, "nodes list").contains(name)).await;
+}
+
+fn listeners(deployment: &Deployment, id: u64) -> String {
+    deployment.lan.shell(host_of(id), "ss -Htlnp sport :443")
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root for network namespaces"]
+async fn plain_http_clients_leave_a_dead_host() {
+    let mut deployment = Deployment::start(Access::PlainName).await;
+    let (usual, older) = (deployment.join(20).await, deployment.client_preferring_http(21).await);
+    older.join(URL, "older", &deployment.key, &[]);
+    // Lets the clients' first updates finish.
+    tokio::time::sleep(Duration::from_secs(5)).await;
+    assert!(!deployment.lan.cli(1, "cluster status").contains("443"));
+    for (node, client) in [(1, usual), (2, older)] {
+        let victim = deployment.replica_of(node).await;
+        deployment.lan.shell(19 + node, &format!("iptables -w -A OUTPUT -d {} -j DROP", address_of(host_of(victim))));
+        // Like the poll after its watchdog, this update needs a connection that works.
+        rename(&deployment, &client, victim, &format!("renamed{node}")).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root for network namespaces"]
+async fn new_plain_http_clients_avoid_a_cut_off_replica() {
+    let mut deployment = Deployment::start(Access::PlainName).await;
+    deployment.lan.partition(1);
+    deployment.lan.reports(1, "NO QUORUM").await;
+    deployment.join(20).await;
+    deployment.client_preferring_http(21).await.join(URL, "older", &deployment.key, &[]);
+    let address = address_of(host_of(2));
+    let page = deployment.lan.shell(20, &format!("curl -ks --noproxy '*' https://{address}/admin/"));
+    assert!(page.contains("only serves Tailscale clients"), "{page}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root for network namespaces"]
+async fn client_that_cannot_reach_port_443_keeps_its_connection_and_is_reported() {
+    let mut deployment = Deployment::start(Access::PlainName).await;
+    let client = deployment.client(20).await;
+    deployment.lan.shell(20, "iptables -w -A OUTPUT -p tcp --dport 443 -j REJECT --reject-with tcp-reset");
+    client.join(URL, "laptop", &deployment.key, &[]);
+    deployment.lan.reports(2, "1 of its clients cannot reconnect after a failure").await;
+    for name in ["first", "second"] {
+        rename(&deployment, &client, 1, name).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root for network namespaces"]
+async fn program_that_had_port_443_keeps_it_across_restarts() {
+    let mut deployment = Deployment::start(Access::PlainName).await;
+    assert!(listeners(&deployment, 1).contains("quorumscale"));
+    deployment.lan.stop(1).await;
+    let (mut command, log) = (deployment.lan.command(host_of(1)), deployment.lan.dir().join("web.log"));
+    let web_server = Process::start(command.args(["python3", "-m", "http.server", "443"]), &log);
+    eventually("the web server listens", TIMEOUT, || listeners(&deployment, 1).contains("python")).await;
+    deployment.lan.start().await;
+    deployment.lan.reports(2, "cannot listen on [::]:443: another program uses it").await;
+
+    drop(web_server);
+    deployment.lan.stop(1).await;
+    deployment.lan.start().await;
+    assert_eq!(listeners(&deployment, 1), "");
+}
