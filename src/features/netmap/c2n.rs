@@ -180,7 +180,12 @@ pub(super) fn serve(inner: &Arc<Inner>) {
 }
 
 /// Sends a request on the node's newest stream, and returns the body of the response.
-async fn ask(inner: &Inner, node: NodeId, request: C2nRequest, time_limit: Duration) -> Result<Bytes, C2nError> {
+pub(super) async fn ask(
+    inner: &Inner,
+    node: NodeId,
+    request: C2nRequest,
+    time_limit: Duration,
+) -> Result<Bytes, C2nError> {
     let machine = inner.cluster.view().node(node).ok_or(C2nError::NotConnected)?.machine_key;
     let (sent, was_sent) = oneshot::channel();
     // The mailbox isn't held while waiting, so it is dropped with its queue when the stream ends.

@@ -10,6 +10,7 @@
 //! | `service_audience`, `funnel_audience` | Finds the streams that a change to a service or to Funnel affects |
 //! | `ping`, `c2n` | Sends pings and requests to clients, and waits for their responses |
 //! | `redial` | Tests whether the client of a plain HTTP URL can open another connection |
+//! | `held_recorders` | Delays a change of recorders until a client's SSH sessions are over |
 //! | `stream_calls` | Passes a client's requests on to the replica that has its stream |
 //! | `placement` | Moves a client's stream or its relayed traffic to another replica |
 //! | `handover` | Paces a stopping replica's clients, and determines why a client connects |
@@ -76,6 +77,7 @@ mod frame;
 mod full_map_limiter;
 mod funnel_audience;
 mod handover;
+mod held_recorders;
 mod idset;
 mod mailbox;
 mod meters;

@@ -105,6 +105,7 @@ struct Content {
     /// Whether the stream may take the changes.
     is_woken: bool,
     avoids_own_relay: bool,
+    releases_recorders: bool,
     delivery: Delivery,
     end: Option<StreamEnd>,
     /// The URL that the client must request in response to a ping.
@@ -244,6 +245,15 @@ impl Mailbox {
 
     pub fn avoids_own_relay(&self) -> bool {
         lock(&self.content).avoids_own_relay
+    }
+
+    /// Makes the next message replace any recorders that the client was allowed to keep.
+    pub fn release_recorders(&self) {
+        lock(&self.content).releases_recorders = true;
+    }
+
+    pub fn take_recorder_release(&self) -> bool {
+        std::mem::take(&mut lock(&self.content).releases_recorders)
     }
 
     pub fn delivery<R>(&self, with: impl FnOnce(&mut Delivery) -> R) -> R {

@@ -6,7 +6,7 @@ use super::mailbox::StreamEnd;
 use super::meters::METERS;
 use super::priority::Priority;
 use super::propagation_timer::PropagationTimer;
-use super::render::{Delta, SentState};
+use super::render::{Delta, Recorders, SentState};
 use super::session::StreamSession;
 use super::tailnet_lock::LockAnnouncer;
 use super::{Inner, MapStream, StreamOptions, frame, ping};
@@ -22,6 +22,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep_until};
+use tokio_util::task::AbortOnDropHandle;
 
 /// Clients abandon a stream after 120 s without a message.
 pub(super) const KEEP_ALIVE: Duration = Duration::from_secs(50);
@@ -61,6 +62,8 @@ struct Stream {
     is_last: bool,
     /// The time of the last clock correction for which the full map was repeated.
     repeated_for: Time,
+    /// Runs while the client keeps its earlier recorders.
+    recorder_watch: Option<AbortOnDropHandle<()>>,
 }
 
 /// Returns the messages of a stream whose session is open.
@@ -87,6 +90,7 @@ pub(super) fn stream(
         timer: None,
         is_last: false,
         repeated_for: Time::default(),
+        recorder_watch: None,
     };
     // A sparse map needs no permit: it is small, and includes few of the clients that are still connecting.
     let is_sparse = stream.inner.renderer.is_sparse(&stream.inner.cluster.view(), stream.session.stream.node);
@@ -260,7 +264,16 @@ impl Stream {
                 sent.avoids_own_relay = self.session.mailbox.avoids_own_relay();
             }
             let had_access = sent.own.access.is_granted();
+            if self.session.mailbox.take_recorder_release() && sent.recorders == Recorders::Held {
+                sent.recorders = Recorders::Released;
+            }
             let delta = self.inner.renderer.delta(&view, self.options, &changes, sent);
+            if sent.recorders != Recorders::Held {
+                self.recorder_watch = None;
+            } else if self.recorder_watch.is_none() {
+                let watch = self.inner.clone().release_recorders_when_idle(self.session.stream.node);
+                self.recorder_watch = Some(AbortOnDropHandle::new(boxed::spawn(watch)));
+            }
             self.session.mailbox.set_known_users(std::mem::take(&mut sent.users));
             if changes.everything || had_access != sent.own.access.is_granted() {
                 self.tailnet_lock.record_full_map(&view);

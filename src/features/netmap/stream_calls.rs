@@ -21,6 +21,7 @@ use std::sync::Arc;
 pub(super) enum StreamCall {
     C2nResponse { name: String, machine: MachineKey, base64: String },
     LockHead { node: NodeId, head: Option<AumHash> },
+    ReleaseRecorders { node: NodeId },
     PingResponse { name: String, machine: MachineKey },
 }
 
@@ -39,6 +40,7 @@ pub(super) fn serve(inner: &Arc<Inner>) {
                 inner.c2n.respond(&name, &machine, BASE64_STANDARD.decode(base64).ok()?.into())
             }
             StreamCall::LockHead { node, head } => inner.record_lock_head(node, head),
+            StreamCall::ReleaseRecorders { node } => inner.release_recorders(node),
             StreamCall::PingResponse { name, machine } => inner.pings.answered(&name, &machine),
         })
     });

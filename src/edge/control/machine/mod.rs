@@ -97,7 +97,7 @@ pub(super) fn router(options: &Options, issuer: Arc<Issuer>, provider: Live<Opti
     let hub = options.hub.clone();
     let routes = registrations(registrar)
         .merge(ssh_actions(sessions))
-        .merge(ssh_recording::router(cluster, options.policies.clone(), options.journal.clone()))
+        .merge(ssh_recording::router(cluster, options.hub.clone(), options.policies.clone(), options.journal.clone()))
         .merge(maps(cluster, &options.hub, options.policies.clone(), options.limits, options.server_url.clone()))
         .merge(ping_routes(&options.hub))
         .merge(set_device_attr::router(cluster, options.policies.clone(), options.limits))

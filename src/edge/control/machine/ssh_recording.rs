@@ -15,6 +15,7 @@ use http::{StatusCode, header};
 use quorumscale_cluster::Cluster;
 use quorumscale_cluster::journal::Journal;
 use quorumscale_limits::FailureLimiter;
+use quorumscale_netmap::Hub;
 use quorumscale_policy::{CompiledPolicies, NO_RECORDER_ADDRESS};
 use quorumscale_state::NodeId;
 use quorumscale_tailcfg::{NodeKey, one_line};
@@ -33,12 +34,13 @@ const MAX_REASON: usize = 500;
 const NO_RECORDER: &str = "no active node has the recorder's tag";
 
 /// Returns a router for both endpoints.
-pub(super) fn router(cluster: &Cluster, policies: Arc<CompiledPolicies>, journal: Journal) -> Router {
+pub(super) fn router(cluster: &Cluster, hub: Hub, policies: Arc<CompiledPolicies>, journal: Journal) -> Router {
     let reports = FailureLimiter::new(REPORTS_PER_MINUTE);
     Router::new()
         .route("/machine/ssh/notify", post(notify))
         .route("/machine/ssh/unrecorded/{src}", get(reject))
         .layer(DefaultBodyLimit::max(MAX_REQUEST))
+        .layer(Extension(hub))
         .with_state(Arc::new(FailureLog { cluster: cluster.clone(), policies, journal, reports }))
 }
 
@@ -84,6 +86,7 @@ impl IntoResponse for ReportError {
 /// Handles a client's report that none of the recorders was available, or that a recording broke off.
 async fn notify(
     State(log): State<Arc<FailureLog>>,
+    Extension(hub): Extension<Hub>,
     Extension(peer): Extension<ClientMachine>,
     body: Bytes,
 ) -> Result<StatusCode, ReportError> {
@@ -100,6 +103,7 @@ async fn notify(
     let reason = format!("{} ({})", one_line(errors.join("; "), MAX_REASON), one_line(connection_id, MAX_NAME));
     log.report(&peer, Failure { action, source: NodeId(src_node), node_key: Some(node_key), local_user, reason })
         .await?;
+    hub.recording_failed(&peer.machine_key);
     Ok(StatusCode::CREATED)
 }
 

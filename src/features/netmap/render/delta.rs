@@ -74,7 +74,7 @@ impl Renderer {
             self.add_differing_peers(&context, sent, &mut message);
         }
         let is_due = sent.messages_due.is_some_and(|due| due <= context.now);
-        if may_differ || is_due {
+        if may_differ || is_due || sent.recorders != super::Recorders::Current {
             add_rules(&context, sent, &mut message);
         }
         // Sending the DNS configuration makes clients rebuild their whole map. Only then do clients with
@@ -281,7 +281,9 @@ pub(super) fn remove_peer(id: NodeId, sent: &mut SentState, message: &mut Messag
 }
 
 fn add_rules(context: &RenderContext, sent: &mut SentState, message: &mut Message) {
-    let (filter, ssh) = (context.filter_fingerprint(), context.ssh());
+    let (filter, version) = (context.filter_fingerprint(), context.options.cap_ver);
+    let (ssh, recorders) = super::recorders::keep(context.state, context.viewer, version, sent, context.ssh());
+    sent.recorders = recorders;
     if filter != sent.filter {
         message.filter = Some(context.filter());
         sent.filter = filter;

@@ -70,6 +70,8 @@ impl Renderer {
         if new.dial_plan.is_none() && sent.dial_plan.is_some() {
             message.dial_plan = Some(Default::default());
         }
+        (new.ssh, new.recorders) = super::recorders::keep(state, &new.own.node, options.cap_ver, sent, new.ssh.clone());
+        message.ssh = Some(ssh_json(&new.ssh));
         if sent.avoids_own_relay {
             (new.avoids_own_relay, new.derp_map) = (true, self.detour_maps.get(state, &new.options));
             message.derp_map = Some(new.derp_map.clone());
@@ -110,6 +112,7 @@ impl Renderer {
             tagged_peer: TaggedPeer::default(),
             filter: context.filter_fingerprint(),
             ssh: context.ssh(),
+            recorders: Default::default(),
             derp_map: derp_map.clone(),
             dial_plan: dial_plan.clone(),
             avoids_own_relay: false,

@@ -17,6 +17,7 @@ mod patch;
 mod peer_blocks;
 mod peer_list;
 mod profile;
+mod recorders;
 mod sent_state;
 mod service_catalog;
 mod service_routes;
@@ -27,6 +28,7 @@ pub use profile::{own_profile, profile};
 
 pub(super) use delta::Delta;
 pub(super) use frame_cache::MessageDraft;
+pub(super) use recorders::Recorders;
 pub(super) use sent_state::SentState;
 
 use super::derpmap::DerpMapCache;

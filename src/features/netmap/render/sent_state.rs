@@ -41,6 +41,7 @@ pub struct SentState {
     /// The fingerprint of the packet filter.
     pub filter: u64,
     pub ssh: Arc<str>,
+    pub recorders: super::Recorders,
     pub derp_map: Json,
     pub dial_plan: Option<ControlDialPlan>,
     pub avoids_own_relay: bool,

@@ -10,6 +10,7 @@ mod pings;
 mod policy_options;
 mod posture;
 mod profiles;
+mod recorders;
 mod routers;
 mod services;
 mod sessions;
