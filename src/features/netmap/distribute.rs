@@ -207,6 +207,8 @@ pub(super) struct ChangeSet {
     replicas: bool,
     dns: bool,
     tailnet_lock: bool,
+    /// The key expiry determines when clients are warned.
+    lifetimes: bool,
     everything: bool,
     funnel: bool,
     /// Whether visibility may have changed between the batches. A stream may have rendered any of those states.
@@ -227,6 +229,7 @@ impl ChangeSet {
             replicas: false,
             dns: false,
             tailnet_lock: false,
+            lifetimes: false,
             everything: false,
             funnel: false,
             skips_states: false,
@@ -257,6 +260,7 @@ impl ChangeSet {
                 Change::PolicyChanged | Change::PostureChanged(_) => {}
                 // Names and addresses of all nodes depend on the settings.
                 Change::SettingsChanged => self.everything = true,
+                Change::LifetimesChanged => self.lifetimes = true,
                 Change::ReplicasChanged(_) => self.replicas = true,
                 Change::DnsChanged => self.dns = true,
                 Change::LockChanged => self.tailnet_lock = true,
@@ -282,6 +286,7 @@ impl ChangeSet {
             replicas,
             dns,
             tailnet_lock,
+            lifetimes,
             everything,
             funnel,
             removed,
@@ -298,6 +303,7 @@ impl ChangeSet {
             replicas: self.replicas || replicas,
             dns: self.dns || dns,
             tailnet_lock: self.tailnet_lock || tailnet_lock,
+            lifetimes: self.lifetimes || lifetimes,
             everything: self.everything || everything,
             funnel: self.funnel || funnel,
             skips_states: true,
@@ -312,7 +318,13 @@ impl ChangeSet {
 
     /// Returns true if every client may be affected.
     fn affects_all_clients(&self) -> bool {
-        !self.users.is_empty() || self.replicas || self.dns || self.tailnet_lock || self.everything || self.skips_states
+        !self.users.is_empty()
+            || self.replicas
+            || self.dns
+            || self.tailnet_lock
+            || self.lifetimes
+            || self.everything
+            || self.skips_states
     }
 }
 
@@ -385,7 +397,7 @@ impl<'a> FanOut<'a> {
             pending.add_node(viewer, change);
         }
         pending.users.extend(&changes.users);
-        pending.rules |= plan.rules;
+        pending.rules |= plan.rules || changes.lifetimes;
         pending.policy |= diff.is_other_policy();
         pending.visibility |= changes.skips_states;
         pending.replicas |= changes.replicas;

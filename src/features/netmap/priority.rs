@@ -32,6 +32,7 @@ impl Priority {
             | Change::ReplicasChanged(_)
             | Change::DnsChanged
             | Change::SettingsChanged
+            | Change::LifetimesChanged
             | Change::StoredSettingsChanged => false,
         };
         if changes.iter().any(may_revoke) { Self::Urgent } else { Self::Routine }

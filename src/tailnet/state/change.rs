@@ -21,6 +21,8 @@ pub enum Change {
     PolicyChanged,
     /// The settings or the server's keys changed.
     SettingsChanged,
+    /// Only settings changed that no name or address depends on, such as the key expiry.
+    LifetimesChanged,
     /// A tailnet-wide setting was set or unset.
     StoredSettingsChanged,
     /// DNS records or name servers changed, or something that they depend on did (a CNAME target or an app connector).

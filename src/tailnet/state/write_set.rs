@@ -22,6 +22,8 @@ pub(super) struct WriteSet {
     pub lock: bool,
     pub policy: bool,
     pub settings: bool,
+    /// Whether `settings` has another cause than the settings' own record.
+    pub all_maps: bool,
     pub stored_settings: bool,
     pub dns: bool,
     pub funnel: bool,
@@ -40,6 +42,10 @@ pub(super) fn none<K>(_: &mut WriteSet, _: &K) {}
 
 pub(super) fn settings(touched: &mut WriteSet, _: &()) {
     touched.settings = true;
+}
+
+pub(super) fn all_maps(touched: &mut WriteSet, _: &()) {
+    (touched.settings, touched.all_maps) = (true, true);
 }
 
 pub(super) fn stored_settings(touched: &mut WriteSet, _: &()) {

@@ -197,6 +197,7 @@ impl Event {
                 Change::PolicyChanged => "policy",
                 Change::FunnelChanged
                 | Change::SettingsChanged
+                | Change::LifetimesChanged
                 | Change::StoredSettingsChanged
                 | Change::DnsChanged => "settings",
                 Change::ReplicasChanged(_) => "cluster",

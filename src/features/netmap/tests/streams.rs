@@ -229,3 +229,28 @@ async fn stricter_policy_removes_only_hidden_peers() {
         assert!(next.iter().all(|key| ["DERPMap", "DNSConfig"].contains(key)), "{next:?}");
     }
 }
+
+#[tokio::test]
+async fn only_settings_that_affect_names_resend_the_map() {
+    let tailnet = Tailnet::new(LONG).await;
+    let (a, _) = (tailnet.node("a").await, tailnet.node("b").await);
+    let (mut client, _) = tailnet.join(a).await;
+    let edit = async |change: fn(&mut Settings)| {
+        let view = tailnet.cluster.view();
+        let before = Settings::clone(view.settings().unwrap());
+        let mut after = before.clone();
+        change(&mut after);
+        let (version, core) = (view.settings_version(), Some(Box::new(CoreChange { before, after })));
+        let (values, removed_nameservers) = Default::default();
+        let edit = SettingsEdit { version, values, core, removed_nameservers, omitted_admins: None };
+        tailnet.write(Command::EditSettings { edit }).await;
+    };
+    edit(|settings| settings.node_expiry = Settings::DEFAULT_NODE_EXPIRY).await;
+    edit(|settings| settings.ephemeral_timeout *= 2).await;
+    edit(|settings| settings.allocation = Allocation::Random).await;
+    tailnet.rename(a, "renamed").await;
+    let message = client.next().await;
+    assert!(message["Node"]["Name"] == "renamed.example.net." && message.get("Peers").is_none(), "{message}");
+    edit(|settings| settings.base_domain = "example.org".into()).await;
+    assert_eq!(client.next().await["Peers"][0]["Name"], "b.example.org.");
+}

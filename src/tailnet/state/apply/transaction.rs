@@ -172,7 +172,7 @@ impl<'a> Transaction<'a> {
         let leaderless = time.0.saturating_sub(self.clock.leader_time().0);
         self.clock = Clock { time, leaderless, ..self.clock };
         // Clients mark peers as expired by the server's time, and only a full map undoes that.
-        self.touched.settings = true;
+        crate::write_set::all_maps(&mut self.touched, &());
         self.put::<ClockTable>((), self.clock);
     }
 
@@ -399,7 +399,12 @@ impl<'a> Transaction<'a> {
         let mut changes = Vec::new();
         let (added, rest) = self.node_changes();
         let touched = &self.touched;
-        changes.extend(touched.settings.then_some(Change::SettingsChanged));
+        if touched.settings {
+            let versions = self.record_before::<crate::table::SettingsTable>(&()).zip(self.settings());
+            let is_minor =
+                !touched.all_maps && versions.is_some_and(|(old, new)| old != *new && old.gives_same_names(new));
+            changes.push(if is_minor { Change::LifetimesChanged } else { Change::SettingsChanged });
+        }
         changes.extend(touched.stored_settings.then_some(Change::StoredSettingsChanged));
         changes.extend(touched.policy.then_some(Change::PolicyChanged));
         changes.extend(touched.funnel.then_some(Change::FunnelChanged));

@@ -34,6 +34,12 @@ pub struct Settings {
 impl Settings {
     /// The key expiry that a new tailnet starts with, as at Tailscale.
     pub const DEFAULT_NODE_EXPIRY: Duration = Duration::from_secs(180 * 24 * 60 * 60);
+
+    /// Returns true if existing nodes have the same names and networks with both.
+    pub(crate) fn gives_same_names(&self, other: &Self) -> bool {
+        let Self { prefix_v4, prefix_v6, base_domain, allocation: _, node_expiry: _, ephemeral_timeout: _ } = self;
+        (prefix_v4, prefix_v6, base_domain) == (&other.prefix_v4, &other.prefix_v6, &other.base_domain)
+    }
 }
 
 /// The address allocation strategy (`prefixes.allocation`).

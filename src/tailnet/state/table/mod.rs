@@ -198,7 +198,7 @@ tables! {
     1 ClockTable clock: Single<(), Clock>, index::none, write_set::none;
     2 CountersTable counters: Single<(), Counters>, index::none, write_set::none;
     3 SettingsTable settings: Single<(), Settings>, index::settings, write_set::settings;
-    4 ServerKeysTable server_keys: Single<(), ServerKeys>, index::none, write_set::settings;
+    4 ServerKeysTable server_keys: Single<(), ServerKeys>, index::none, write_set::all_maps;
     5 PolicyTable policy: Single<(), PolicyText>, policy_names::reindex_policy, write_set::policy;
     6 Replicas replicas: Few<ReplicaId, Replica>, index::none, write_set::replica;
     7 Users users: ById<UserId, User>, index::users, write_set::user;
@@ -292,7 +292,7 @@ tables! {
     109 DirectoryGroups directory_groups: ByKey<u64, people::directory::DirectoryGroup>, index::none, write_set::none;
     110 AuthKeyCreators auth_key_creators: ByKey<u64, UserId>, index::none, write_set::none;
     111 TaggedNodeCreators tagged_node_creators: ById<NodeId, UserId>, index::none, write_set::none;
-    112 TailnetTable tailnet: Single<(), tailnets::Tailnet>, index::none, write_set::settings;
+    112 TailnetTable tailnet: Single<(), tailnets::Tailnet>, index::none, write_set::all_maps;
     113 Shares shares: ByKey<u64, sharing::Share>, index::none, write_set::none;
     114 ReceivedShares received_shares: ByKey<(u64, u64), sharing::ReceivedShare>, index::none, write_set::none;
     115 Guests guests: ById<NodeId, sharing::GuestAddresses>, sharing::reindex, write_set::none;
