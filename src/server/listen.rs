@@ -16,7 +16,6 @@ use quorumscale_derp::PortSharing;
 use quorumscale_limits::{ConnectionPermit, accept_client};
 use quorumscale_util::boxed;
 use quorumscale_web::{ConnectionEnds, LocalIp};
-use socket2::TcpKeepalive;
 use std::io;
 use std::net::SocketAddr;
 use std::pin::{Pin, pin};
@@ -38,13 +37,9 @@ const MAX_CONNECTIONS: usize = 40_000;
 const HEAD_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// How long a client may leave data unacknowledged, or its receive window closed, before the kernel drops the
-/// connection.
+/// connection. Every long-lived connection has keep-alives of its own, so this also detects a dead client. TCP's would
+/// wake a phone twice as often.
 const UNREAD_TIMEOUT: Duration = Duration::from_secs(60);
-
-/// The idle time before the kernel sends keep-alive probes, and the interval between them. If they go unanswered, the
-/// kernel drops the connection after [`UNREAD_TIMEOUT`].
-const KEEPALIVE_IDLE: Duration = Duration::from_secs(30);
-const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(10);
 
 /// The maximum number of unsent bytes that the kernel buffers per connection. Additional data is queued in this
 /// process, where streams share rendered messages and stale messages can still be dropped.
@@ -166,9 +161,7 @@ async fn tcp_connection(
     // Map messages are small and should not be delayed.
     let _ = stream.set_nodelay(true);
     let _ = rustix::net::sockopt::set_tcp_user_timeout(&stream, UNREAD_TIMEOUT.as_millis() as u32);
-    let socket = socket2::SockRef::from(&stream);
-    let _ = socket.set_tcp_notsent_lowat(MAX_UNSENT);
-    let _ = socket.set_tcp_keepalive(&TcpKeepalive::new().with_time(KEEPALIVE_IDLE).with_interval(KEEPALIVE_INTERVAL));
+    let _ = socket2::SockRef::from(&stream).set_tcp_notsent_lowat(MAX_UNSENT);
     let Some(ends) = limiter.ends(&mut stream, peer, HEAD_TIMEOUT).await else { return };
     // Count a load balancer's connection against the client's address rather than the load balancer's.
     let permit = if ends.client == peer { None } else { limiter.admit(ends.client) };

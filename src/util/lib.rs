@@ -16,6 +16,7 @@ pub mod id_map;
 pub mod idle_threads;
 pub mod json_size;
 pub mod json_writer;
+pub mod keep_alive;
 pub mod live;
 pub mod opaque;
 pub mod optional_calls;

@@ -25,9 +25,10 @@ static TIMEOUTS: Timeouts = Timeouts {
     // A client that dials several servers in parallel may never use this connection.
     preface: Duration::from_secs(10),
     body: Duration::from_secs(30),
-    // Detects a dead client before the client's own 120 s watchdog would fire. On a direct connection, the kernel
-    // detects it sooner and more cheaply, but behind a proxy only pings can.
-    ping_interval: Duration::from_secs(90),
+    // On a direct connection, the kernel detects a dead client sooner, but behind a proxy only pings can. They accompany
+    // every second keep-alive of a map stream.
+    ping_interval: Duration::from_secs(120),
+    ping_lead: Duration::from_secs(59),
     ping: Duration::from_secs(20),
     drain: Duration::from_secs(3),
     // Outlasts an election, so that the requests that wait for a leader stay on one replica, which orders them.

@@ -18,7 +18,7 @@
 //! | Request body | 30 seconds; 1 MiB (4 KiB for `/verify`, 9 MiB for JSON that contains a policy, 16 MiB for a WireGuard server list, 30 MiB for an import) |
 //! | Time from the Noise upgrade to the first HTTP/2 bytes | 10 seconds |
 //! | Timeout for a client that stops reading | 60 seconds |
-//! | Timeout for a client that stops responding to pings | 110 seconds |
+//! | Timeout for a client that stops responding to pings | 140 seconds |
 //! | Concurrent requests per Noise connection | 250, with 4 MiB of incomplete request bodies in total |
 //! | Stream resets per Noise connection | The number of completed streams plus 1,000 |
 //! | HTTP/2 header block | 64 KiB |

@@ -5,6 +5,8 @@ use super::handshake;
 use super::registry::{ContactedPeers, RelayClient};
 use super::relay::{HandshakePermit, Inner, Relay};
 use bytes::Bytes;
+use quorumscale_state::Time;
+use quorumscale_util::keep_alive::{self, Beat};
 use std::io;
 use std::net::IpAddr;
 use std::pin::pin;
@@ -12,18 +14,13 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep_until, timeout};
 
 /// The timeout for identifying the client and deciding whether it is admitted. (docs/contributing/protocol.md,
 /// "Relay frames".)
 pub(super) const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 /// The timeout for a single write. A client that reads more slowly should reconnect.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(2);
-/// How often a keep-alive is sent. A client closes its connection if the relay sends nothing for
-/// 120 s.
-const KEEP_ALIVE: Duration = Duration::from_secs(60);
-/// The jitter added to [`KEEP_ALIVE`], so that clients that connected together don't stay synchronized.
-const KEEP_ALIVE_JITTER: Duration = Duration::from_secs(5);
 /// Frames are coalesced into writes of up to this size, which fills TLS records.
 const WRITE_SIZE: usize = 32 * 1024;
 /// The reader yields after this many consecutive frames, so that receivers can drain their queues before they overflow.
@@ -184,9 +181,9 @@ fn deliver(
 async fn write<W: AsyncWrite + Unpin>(relay: &Relay, client: &RelayClient, writer: &mut W) -> String {
     let mut frames = vec![handshake::server_info(&relay.inner.key, &client.key)];
     let mut last = false;
+    let next_beat = || Instant::now() + Beat::of(&client.key.0).wait(keep_alive::PERIOD, Time::cluster_now());
     // Create these once, because registering them for every packet is expensive.
-    let keep_alive = KEEP_ALIVE + KEEP_ALIVE_JITTER.mul_f64(rand::random());
-    let (mut idle, mut closed) = (pin!(sleep(keep_alive)), pin!(client.close.cancelled()));
+    let (mut beat, mut closed) = (pin!(sleep_until(next_beat())), pin!(client.close.cancelled()));
     loop {
         match write_frames(relay, writer, frames).await {
             Ok(()) if last => return "closed by the relay".into(),
@@ -197,12 +194,14 @@ async fn write<W: AsyncWrite + Unpin>(relay: &Relay, client: &RelayClient, write
             }
             Err(e) => return format!("write failed: {e}"),
         }
-        idle.as_mut().reset(Instant::now() + keep_alive);
         (frames, last) = tokio::select! {
             biased;
             () = &mut closed => (client.outbox.take_now(), true),
             frames = client.outbox.take() => (frames, false),
-            () = &mut idle => (vec![frame::frame(kind::KEEP_ALIVE, &[])], false),
+            () = &mut beat => {
+                beat.as_mut().reset(next_beat());
+                (vec![frame::frame(kind::KEEP_ALIVE, &[])], false)
+            }
         };
     }
 }

@@ -131,6 +131,7 @@ use quorumscale_policy::CompiledPolicies;
 use quorumscale_policy::client_messages::MessageSettings;
 use quorumscale_state::{ClientReport, NodeId, NodeUpdate};
 use quorumscale_tailcfg::{CapVer, DerpMap};
+use quorumscale_util::keep_alive::{self, Beat};
 use quorumscale_util::supervisor::in_lane;
 use reconnect_storm::StormDetector;
 use registry::StreamRegistry;
@@ -223,7 +224,7 @@ pub type MapStream = std::pin::Pin<Box<dyn futures::Stream<Item = Bytes> + Send>
 impl Hub {
     /// Starts following the cluster's changes. Must be called from within a runtime.
     pub fn start(environment: Environment) -> Self {
-        Self::start_with(environment, stream::KEEP_ALIVE)
+        Self::start_with(environment, keep_alive::PERIOD)
     }
 
     /// Returns the relay map that every client receives.
@@ -335,9 +336,10 @@ impl Hub {
         host: Option<&str>,
     ) -> Result<MapStream, WriteError> {
         let express = self.inner.full_maps.admit(Arrival::of(&self.inner.cluster, update.node)).await;
+        let beat = Beat::of(&update.node_key.0);
         let session = StreamSession::open(Arc::clone(&self.inner), update, host, activity.clone()).await?;
         self.inner.policies.ready().await;
-        Ok(stream::stream(Arc::clone(&self.inner), session, options, activity, express)?)
+        Ok(stream::stream(Arc::clone(&self.inner), session, options, activity, beat, express)?)
     }
 
     /// Stores an update that a client sent outside its stream, and returns once it is applied. Dropping the future

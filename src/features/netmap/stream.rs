@@ -15,7 +15,7 @@ use futures::FutureExt;
 use quorumscale_cluster::crashes;
 use quorumscale_state::{Refused, State, Time};
 use quorumscale_util::boxed;
-use quorumscale_util::timer_coalescing::coalesce;
+use quorumscale_util::keep_alive::Beat;
 use std::collections::VecDeque;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
@@ -24,11 +24,6 @@ use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep_until};
 use tokio_util::task::AbortOnDropHandle;
 
-/// Clients abandon a stream after 120 s without a message.
-pub(super) const KEEP_ALIVE: Duration = Duration::from_secs(50);
-/// The maximum jitter as a fraction of the interval. It spreads the keep-alives of clients that connected together over
-/// 9 s.
-const KEEP_ALIVE_JITTER: f64 = 0.18;
 /// Small chunks are coalesced up to this size, to avoid sending an HTTP/2 frame for each. Larger ones aren't worth
 /// copying.
 const PART: usize = 8 * 1024;
@@ -52,6 +47,7 @@ struct Stream {
     parts: VecDeque<Bytes>,
     /// True if the full map is rendered but none of it has been sent.
     is_first: bool,
+    beat: Beat,
     keep_alive_at: Instant,
     tailnet_lock: LockAnnouncer,
     /// The full map that is being sent.
@@ -72,9 +68,10 @@ pub(super) fn stream(
     session: StreamSession,
     options: StreamOptions,
     activity: ClientActivity,
+    beat: Beat,
     express: Option<FullMapPermit>,
 ) -> Result<MapStream, Refused> {
-    let keep_alive_at = Instant::now() + inner.keep_alive;
+    let keep_alive_at = Instant::now() + beat.wait(inner.keep_alive, inner.cluster.now());
     let mut stream = Stream {
         inner,
         session,
@@ -84,6 +81,7 @@ pub(super) fn stream(
         permit: None,
         parts: VecDeque::new(),
         is_first: false,
+        beat,
         keep_alive_at,
         tailnet_lock: LockAnnouncer::default(),
         transfer: None,
@@ -123,9 +121,10 @@ impl Stream {
             let next = AssertUnwindSafe(self.next()).catch_unwind().await;
             let message = next.map_err(|panic| self.report(&*panic)).ok()??;
             METERS.sent_bytes.increment(message.len() as u64);
-            let share = 1.0 + KEEP_ALIVE_JITTER * rand::random::<f64>();
-            let due = Instant::now() + self.inner.keep_alive.mul_f64(share);
-            self.keep_alive_at = coalesce(due.into_std(), self.inner.keep_alive).into();
+            let (now, period) = (Instant::now(), self.inner.keep_alive);
+            if self.keep_alive_at <= now + Beat::margin(period) {
+                self.keep_alive_at = now + self.beat.wait(period, self.inner.cluster.now());
+            }
             Some((message, self))
         }
     }

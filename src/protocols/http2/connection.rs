@@ -21,6 +21,8 @@ pub struct Timeouts {
     pub body: Duration,
     /// How long the client may be idle before it is pinged.
     pub ping_interval: Duration,
+    /// How much sooner the ping is sent if it can accompany other output, which saves the client a wake-up.
+    pub ping_lead: Duration,
     pub ping: Duration,
     /// How long in-flight responses may take during a graceful shutdown.
     pub drain: Duration,
@@ -95,6 +97,7 @@ impl<T: AsyncRead + AsyncWrite + Unpin, H: Handler> Connection<T, H> {
             };
             self.protocol.poll_streams(cx);
             let retire_at = self.protocol.limit_reuse(self.reuse_deadline, self.timeouts.quiet);
+            self.ping_with_output();
             let may_write_more = self.protocol.output.len() >= SEND_BUFFER;
             let is_blocked = self.poll_send(cx)?.is_pending();
             if !is_blocked && self.protocol.is_closing() && !self.protocol.has_streams() {
@@ -111,6 +114,20 @@ impl<T: AsyncRead + AsyncWrite + Unpin, H: Handler> Connection<T, H> {
                 return Poll::Pending;
             }
         }
+    }
+
+    fn ping_with_output(&mut self) {
+        if let (Awaited::AnyFrame, due) = self.awaited
+            && !self.protocol.output.is_empty()
+            && Instant::now() + self.timeouts.ping_lead >= due
+        {
+            self.ping();
+        }
+    }
+
+    fn ping(&mut self) {
+        self.protocol.ping();
+        self.awaited = (Awaited::PingAck, Instant::now() + self.timeouts.ping);
     }
 
     /// Reads and processes frames. Returns `true` if more input may be available, and `false` at EOF.
@@ -176,8 +193,7 @@ impl<T: AsyncRead + AsyncWrite + Unpin, H: Handler> Connection<T, H> {
         let missing = match awaited {
             _ if now < until => return Poll::Ready(Ok(())),
             Awaited::AnyFrame => {
-                self.protocol.ping();
-                self.awaited = (Awaited::PingAck, now + self.timeouts.ping);
+                self.ping();
                 return Poll::Ready(Ok(()));
             }
             Awaited::Close => {

@@ -29,8 +29,16 @@ use tokio::time::{Instant, timeout};
 
 const LONG: Duration = Duration::from_secs(60);
 const SHORT: Duration = Duration::from_millis(100);
-const LONG_TIMEOUTS: Timeouts =
-    Timeouts { preface: LONG, body: LONG, ping_interval: LONG, ping: LONG, drain: LONG, reuse: LONG, quiet: LONG };
+const LONG_TIMEOUTS: Timeouts = Timeouts {
+    preface: LONG,
+    body: LONG,
+    ping_interval: LONG,
+    ping_lead: Duration::ZERO,
+    ping: LONG,
+    drain: LONG,
+    reuse: LONG,
+    quiet: LONG,
+};
 
 /// A test handler. `/echo` returns the request's headers and body, `/endless` streams forever, and `/never` hangs.
 #[derive(Clone, Default)]
@@ -406,6 +414,17 @@ async fn pings_drop_only_silent_clients() {
     let (io, served) = serve(&Echo::default(), &PINGING);
     let _sender = hyper_client(io, 1000).await;
     assert!(timeout(PINGING.ping + 5 * SHORT, served).await.is_err());
+}
+
+#[tokio::test(start_paused = true)]
+async fn ping_accompanies_other_output_when_it_is_almost_due() {
+    const LEADING: Timeouts = Timeouts { ping_lead: LONG.checked_mul(2).unwrap(), ping: SHORT, ..LONG_TIMEOUTS };
+    for (timeouts, is_pinged) in [(&LONG_TIMEOUTS, false), (&LEADING, true)] {
+        let (mut io, served) = serve(&Echo::default(), timeouts);
+        io.write_all(&[client_preface(), open(1, "/echo", END_STREAM)].concat()).await.unwrap();
+        let result = timeout(2 * SHORT, served).await;
+        assert_eq!(matches!(result, Ok(Ok(Err(ConnectionError::Timeout("a ping response"))))), is_pinged);
+    }
 }
 
 #[tokio::test(start_paused = true)]
