@@ -31,7 +31,7 @@ fn apply_endpoint(bencher: Bencher, nodes: u64) {
 
 /// Returns a zstd-compressed stream for the first node.
 fn first_stream(state: &State) -> RenderBench {
-    let options = StreamOptions { cap_ver: CapVer(142), zstd: true, keep_alive: true, omit_peers: false };
+    let options = StreamOptions::new(CapVer(142));
     RenderBench::new(Default::default(), state, NodeId(1), options)
 }
 

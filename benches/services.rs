@@ -87,7 +87,7 @@ fn run(nodes: u64) {
 /// Returns the median cost of each event.
 fn measure(layout: Layout, nodes: u64, has_services: bool) -> [(Duration, FanOutCost); EVENTS.len()] {
     let mut tailnet = Tailnet::new(layout, nodes, has_services);
-    let options = StreamOptions { cap_ver: CapVer(142), zstd: true, keep_alive: true, omit_peers: false };
+    let options = StreamOptions::new(CapVer(142));
     let mut streams = FanOutBench::new(&tailnet.state, options);
     EVENTS.map(|(event, _)| {
         let mut costs: Vec<_> = (0..ROUNDS).map(|round| tailnet.measure(&mut streams, event, round)).collect();

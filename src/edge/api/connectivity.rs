@@ -24,7 +24,8 @@ use std::cmp::Reverse;
 use std::sync::Arc;
 use std::time::Duration;
 
-const TIME_LIMIT: Duration = Duration::from_millis(1500);
+/// The client opens a new connection for its response, possibly over a cellular network.
+const TIME_LIMIT: Duration = Duration::from_secs(3);
 /// Showing a node reads its counters, but no more often than this.
 const MIN_SAMPLE_AGE: Duration = Duration::from_secs(2);
 /// The most relay regions that are listed for a node.

@@ -1,20 +1,22 @@
 //! Serves HTTP/2 over a Noise connection (docs/contributing/protocol.md, "Early payload" and "HTTP/2").
 
 use super::admission::{EvictionPermit, HandshakePermit};
+use super::client_ip::client_ip;
 use super::noise::NoiseStream;
 use super::reuse::{self, Redialer, Transport};
 use super::{Shared, ViaFormerUrl};
+use axum::extract::ConnectInfo;
 use axum::response::Response;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt, StreamExt};
 use quorumscale_http2::{Handler, Reuse, Timeouts};
-use quorumscale_netmap::{ClientActivity, Redial};
+use quorumscale_netmap::{ClientActivity, ClientPath, Redial};
 use quorumscale_tailcfg::{CapVer, MachineKey, PrivateKey};
 use quorumscale_util::boxed;
 use quorumscale_web::{LocalIp, request_id};
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, LazyLock};
 use std::task::Poll;
 use std::time::Duration;
@@ -67,6 +69,8 @@ pub(super) struct Arrival {
     transport: Transport,
     can_redial: bool,
     is_on_virtual_ip: bool,
+    /// The address that the client dialed, unless an HTTP proxy hides it.
+    destination: Option<IpAddr>,
 }
 
 impl Arrival {
@@ -74,8 +78,10 @@ impl Arrival {
         let (transport, view) = (Transport::of(upgrade.extensions()), shared.cluster.view());
         let lease = view.virtual_ip_lease().filter(|lease| lease.holder.replica == shared.cluster.id());
         let local = upgrade.extensions().get::<LocalIp>().map(|local| local.0.to_canonical());
+        let peer = upgrade.extensions().get::<ConnectInfo<SocketAddr>>().map(|peer| peer.ip().to_canonical());
         Self {
             transport,
+            destination: local.filter(|_| peer == Some(client_ip(upgrade.extensions()))),
             can_redial: reuse::can_redial(upgrade, transport, &shared.server_url.get()),
             // A local proxy hides the address that the client dialed.
             is_on_virtual_ip: lease
@@ -119,7 +125,8 @@ impl Handler for MachineHandler {
 
     fn handle(&mut self, mut request: http::Request<Bytes>) -> BoxFuture<'static, Response> {
         request.extensions_mut().insert(self.peer);
-        let Arrival { transport, can_redial, is_on_virtual_ip } = &mut self.arrival;
+        let Arrival { transport, can_redial, is_on_virtual_ip, destination } = &mut self.arrival;
+        request.extensions_mut().insert(ClientPath { source: self.peer.ip, destination: *destination });
         if *transport == Transport::FormerUrl {
             request.extensions_mut().insert(ViaFormerUrl);
         }

@@ -105,6 +105,7 @@ mod update_scheduler;
 pub use bench::{FanOutBench, FanOutCost, RenderBench, compressed_len};
 pub use c2n::{VipService, VipServices};
 pub use client_activity::{ClientActivity, Redial};
+pub use dialplan::ClientPath;
 pub use frame::frame as frame_message;
 pub use handover::hand_over;
 pub use ping::PingOutcome;
@@ -215,6 +216,15 @@ pub struct StreamOptions {
     /// `KeepAlive: true`.
     pub keep_alive: bool,
     pub omit_peers: bool,
+    /// How the request arrived, if that is known.
+    pub path: Option<ClientPath>,
+}
+
+impl StreamOptions {
+    /// Returns the options that Tailscale's clients use for their streams.
+    pub fn new(cap_ver: CapVer) -> Self {
+        Self { cap_ver, zstd: true, keep_alive: true, omit_peers: false, path: None }
+    }
 }
 
 /// The framed messages of one stream, in order and split into arbitrary chunks. The first message other than a

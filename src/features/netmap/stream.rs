@@ -321,7 +321,7 @@ impl Stream {
             StreamEnd::NodeGone => renderer.deleted_node(&view, self.sent.as_ref()?)?,
             StreamEnd::Moved(to) => {
                 self.activity.request_close();
-                renderer.redirection(&view, self.session.stream.node, self.options.cap_ver, to)?
+                renderer.redirection(&view, self.session.stream.node, self.options, to)?
             }
             StreamEnd::Replaced | StreamEnd::Stopping => return None,
         };

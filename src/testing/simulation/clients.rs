@@ -79,7 +79,7 @@ pub async fn send_request(
 
 async fn stream(frontend: &Frontend, node: NodeId, node_key: NodeKey, hold: Duration) -> ClientResponse {
     let update = NodeUpdate { node, node_key, cap_ver: CapVer(142), disco_key: None, endpoints: None, hostinfo: None };
-    let options = StreamOptions { cap_ver: CapVer(142), zstd: false, keep_alive: true, omit_peers: false };
+    let options = StreamOptions { zstd: false, ..StreamOptions::new(CapVer(142)) };
     let Ok(mut stream) = frontend.hub.open(update, options, ClientActivity::default(), None).await else {
         return ClientResponse::Streamed(false);
     };

@@ -18,7 +18,7 @@ use futures::StreamExt;
 use http::uri::Authority;
 use http::{StatusCode, Uri, header};
 use quorumscale_cluster::{Cluster, WriteError};
-use quorumscale_netmap::{ClientActivity, Hub, StreamOptions};
+use quorumscale_netmap::{ClientActivity, ClientPath, Hub, StreamOptions};
 use quorumscale_state::joining::stale_maps;
 use quorumscale_state::tka::{AumHash, ParseError};
 use quorumscale_state::{Endpoint, Node, NodeUpdate, Refused};
@@ -46,6 +46,7 @@ pub(super) async fn endpoint(
     Extension(peer): Extension<ClientMachine>,
     Extension(activity): Extension<ClientActivity>,
     via: Option<Extension<ViaFormerUrl>>,
+    path: Option<Extension<ClientPath>>,
     uri: Uri,
     body: Bytes,
 ) -> Response {
@@ -56,7 +57,9 @@ pub(super) async fn endpoint(
             return bad_request(&error);
         }
     };
-    match maps.respond(&peer, request, ConnectionInfo { activity, host: host(&uri), via: via.map(|via| via.0) }).await {
+    let connection =
+        ConnectionInfo { activity, host: host(&uri), via: via.map(|via| via.0), path: path.map(|path| path.0) };
+    match maps.respond(&peer, request, connection).await {
         Ok(response) => response,
         Err(refusal) => {
             tracing::debug!(machine = ?peer.machine_key, ip = %peer.ip, error = %refusal, "rejected map request");
@@ -71,6 +74,7 @@ struct ConnectionInfo<'a> {
     /// The host name that the client uses for this server.
     host: Option<&'a str>,
     via: Option<ViaFormerUrl>,
+    path: Option<ClientPath>,
 }
 
 /// Returns the request's authority, unless it is too long to be a host name.
@@ -148,6 +152,7 @@ impl MapHandler {
             zstd: request.zstd,
             keep_alive: request.keep_alive,
             omit_peers: request.omit_peers,
+            path: connection.path,
         };
         if request.stream {
             let permit = self.streams.enter(peer.machine_key).ok_or(MapError::TooManyStreams)?;

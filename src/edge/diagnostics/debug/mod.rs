@@ -397,7 +397,7 @@ fn maps(ctx: &DebugContext, selection: &NodeQuery) -> DebugPage {
     let shown = (SHOWN_PEERS / view.node_count().max(1)).max(1);
     let nodes = selection.nodes.iter().filter(|node| selection.is_named || view.is_online(node.id)).take(shown);
     let map = |node: &Arc<Node>| {
-        let options = StreamOptions { cap_ver: node.cap_ver, zstd: false, keep_alive: false, omit_peers: false };
+        let options = StreamOptions { zstd: false, keep_alive: false, ..StreamOptions::new(node.cap_ver) };
         let frame = ctx.hub.snapshot(node.id, options)?;
         Some((node.id.to_string(), json!([serde_json::from_slice::<Value>(frame.get(4..)?).ok()?])))
     };

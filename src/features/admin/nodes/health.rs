@@ -13,7 +13,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// How long to wait for the node. It is short because `nodes get` waits for the response.
-const TIME_LIMIT: Duration = Duration::from_millis(1500);
+/// The client opens a new connection for its response, possibly over a cellular network.
+const TIME_LIMIT: Duration = Duration::from_secs(3);
 const MAX_WARNINGS: usize = 20;
 /// The maximum length of a warning's code and title in bytes.
 const MAX_TITLE: usize = 100;

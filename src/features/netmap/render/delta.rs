@@ -214,7 +214,7 @@ impl Renderer {
             }
             sent.derp_map = derp_map;
         }
-        let plan = self.dial_plans.of(context.state, context.viewer.id, context.options.cap_ver);
+        let plan = self.dial_plans.of(context.state, context.viewer.id, context.options);
         if plan != sent.dial_plan {
             // An empty plan clears the previous one.
             message.dial_plan = Some(plan.clone().unwrap_or_default());

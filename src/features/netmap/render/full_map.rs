@@ -95,7 +95,7 @@ impl Renderer {
         let own_services = context.own_services(services.as_deref());
         let own = node::own(&fields, &visibility, features, &attributes, &own_services)?;
         let derp_map = self.derp_maps.get(state, context.policy.options());
-        let dial_plan = self.dial_plans.of(state, viewer, options.cap_ver);
+        let dial_plan = self.dial_plans.of(state, viewer, options);
         let dns = self.dns.get(&context, services.as_deref());
         let mut sent = SentState {
             peers: IdSet::default(),

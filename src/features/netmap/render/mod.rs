@@ -51,7 +51,7 @@ use quorumscale_policy::{
     Attributes, CompiledPolicies, DISABLE_HYBRID, NetworkOptions, PacketFilter, PeerVisibility, PolicyView,
 };
 use quorumscale_state::{Node, NodeId, ReplicaId, Service, State, Time};
-use quorumscale_tailcfg::{CapVer, DerpMap};
+use quorumscale_tailcfg::DerpMap;
 use serde::Serialize;
 use serde_json::value::RawValue;
 use service_catalog::CatalogCache;
@@ -174,8 +174,14 @@ impl Renderer {
     }
 
     /// Renders a dial plan that sends a client to another replica.
-    pub fn redirection(&self, state: &State, node: NodeId, version: CapVer, to: ReplicaId) -> Option<MessageDraft> {
-        let dial_plan = Some(self.dial_plans.starting_with(state, node, version, Some(to))?);
+    pub fn redirection(
+        &self,
+        state: &State,
+        node: NodeId,
+        options: StreamOptions,
+        to: ReplicaId,
+    ) -> Option<MessageDraft> {
+        let dial_plan = Some(self.dial_plans.starting_with(state, node, options, Some(to))?);
         Some(MessageDraft::of_change(&message::Message { dial_plan, ..Default::default() }))
     }
 

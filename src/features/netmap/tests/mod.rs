@@ -127,7 +127,7 @@ impl Tailnet {
 
     /// Opens a stream without reading its first message.
     async fn open(&self, id: NodeId) -> Client {
-        let options = StreamOptions { cap_ver: CapVer(142), zstd: true, keep_alive: true, omit_peers: false };
+        let options = StreamOptions::new(CapVer(142));
         self.open_with(id, options).await
     }
 

@@ -54,7 +54,7 @@ async fn probe_accepts_any_activity_until_the_first_response() {
     const BRIEF: Duration = Duration::from_millis(50);
     let (tailnet, activity) = (Tailnet::new(LONG).await, ClientActivity::default());
     let a = tailnet.node("a").await;
-    let options = StreamOptions { cap_ver: CapVer(142), zstd: true, keep_alive: true, omit_peers: false };
+    let options = StreamOptions::new(CapVer(142));
     let stream = tailnet.hub.open(tailnet.update(a), options, activity.clone(), None).await.unwrap();
     let mut client = Client { stream, zstd: true };
     client.next().await;

@@ -33,7 +33,7 @@ impl Server {
         let (_online, _) = tailnet.join(recorders[0]).await;
         let hostinfo = Hostinfo { json: r#"{"sshHostKeys":["ssh-ed25519 AAAA"]}"#.into(), ..hostinfo("server") };
         tailnet.hub.update(NodeUpdate { hostinfo: Some(hostinfo), ..tailnet.update(id) }).await.unwrap();
-        let options = StreamOptions { cap_ver: CapVer(version), zstd: true, keep_alive: true, omit_peers: false };
+        let options = StreamOptions::new(CapVer(version));
         let client = tailnet.open_with(id, options).await;
         let mut server = Self { tailnet, id, client, recorders, _online };
         assert_eq!(server.next_event().await, Event::Recorders(server.addresses(&[recorders[1], recorders[0]])));

@@ -354,7 +354,7 @@ async fn long_lists_and_scattered_hosts_are_spliced_correctly() {
     for (id, zstd, cap_ver) in
         [(nodes[0], true, CapVer(142)), (nodes[70], false, CapVer(142)), (nodes[71], true, CapVer::MIN)]
     {
-        let client = tailnet.open_with(id, StreamOptions { cap_ver, zstd, keep_alive: true, omit_peers: false }).await;
+        let client = tailnet.open_with(id, StreamOptions { zstd, ..StreamOptions::new(cap_ver) }).await;
         let mut viewer = Viewer { id, client, map: ClientView::default() };
         let first = viewer.next().await;
         let peers: Vec<u64> =

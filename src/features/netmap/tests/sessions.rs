@@ -80,7 +80,7 @@ async fn poll_with_wrong_key_leaves_no_trace() {
     let tailnet = Tailnet::new(LONG).await;
     let a = tailnet.node("a").await;
     let update = NodeUpdate { node_key: NodeKey(bytes(9, 9)), ..tailnet.update(a) };
-    let options = StreamOptions { cap_ver: CapVer(142), zstd: true, keep_alive: true, omit_peers: false };
+    let options = StreamOptions::new(CapVer(142));
     let refused = tailnet.hub.open(update, options, ClientActivity::default(), None).await.err();
     assert!(matches!(refused, Some(WriteError::Refused(Refused::NodeKeyUnknown))), "{refused:?}");
     assert_eq!(tailnet.hub.streams(), 0);
@@ -109,7 +109,7 @@ async fn quorum_loss_ends_and_rejects_streams() {
     let (mut client, _) = tailnet.join(a).await;
     tailnet.cluster.set_quorum(false);
     assert!(client.try_next().await.is_none());
-    let options = StreamOptions { cap_ver: CapVer(142), zstd: true, keep_alive: true, omit_peers: false };
+    let options = StreamOptions::new(CapVer(142));
     let refused = tailnet.hub.open(tailnet.update(a), options, ClientActivity::default(), None).await.err();
     assert!(matches!(refused, Some(WriteError::Unavailable(Unavailable::NoQuorum))), "{refused:?}");
     tailnet.cluster.set_quorum(true);
@@ -151,7 +151,7 @@ async fn drain_ends_and_rejects_streams() {
     };
     tokio::join!(tailnet.hub.drain(Duration::from_millis(2)), read_to_end);
     assert_eq!(tailnet.hub.streams(), 0);
-    let options = StreamOptions { cap_ver: CapVer(142), zstd: true, keep_alive: true, omit_peers: false };
+    let options = StreamOptions::new(CapVer(142));
     let refused = tailnet.hub.open(tailnet.update(a), options, ClientActivity::default(), None).await.err();
     assert!(matches!(refused, Some(WriteError::Unavailable(Unavailable::Stopping))), "{refused:?}");
 }
@@ -160,7 +160,7 @@ async fn drain_ends_and_rejects_streams() {
 async fn drain_spreads_streams_over_two_seconds() {
     const STREAMS: usize = 1000;
     let tailnet = Tailnet::new(LONG).await;
-    let options = StreamOptions { cap_ver: CapVer(142), zstd: true, keep_alive: true, omit_peers: true };
+    let options = StreamOptions { omit_peers: true, ..StreamOptions::new(CapVer(142)) };
     let mut nodes = Vec::new();
     for n in 0..STREAMS {
         nodes.push(tailnet.node(&format!("n{n}")).await);

@@ -72,7 +72,7 @@ async fn new_clients_cache_maps_unless_disabled() {
     let ephemeral = tailnet.register(Owner::User(UserId(1)), "runner", true).await;
     let caches_maps = async |node: NodeId, version: u32| {
         tailnet.hub.update(NodeUpdate { cap_ver: CapVer(version), ..tailnet.update(node) }).await.unwrap();
-        let options = StreamOptions { cap_ver: CapVer(version), zstd: false, keep_alive: false, omit_peers: false };
+        let options = StreamOptions { zstd: false, keep_alive: false, ..StreamOptions::new(CapVer(version)) };
         let map = tailnet.hub.snapshot(node, options).unwrap();
         let map: Value = serde_json::from_slice(&decode(&map, false)).unwrap();
         map["Node"]["CapMap"].get("cache-network-maps").is_some()
@@ -97,7 +97,7 @@ async fn only_node_gets_no_peer_list() {
 async fn uncompressed_client_gets_plain_json() {
     let tailnet = Tailnet::new(LONG).await;
     let a = tailnet.node("a").await;
-    let options = StreamOptions { cap_ver: CapVer(130), zstd: false, keep_alive: true, omit_peers: false };
+    let options = StreamOptions { zstd: false, ..StreamOptions::new(CapVer(130)) };
     let mut client = tailnet.open_with(a, options).await;
     assert_eq!(client.next().await["Node"]["ID"], a.0);
     let snapshot = tailnet.hub.snapshot(a, options).unwrap();
@@ -548,7 +548,7 @@ async fn old_clients_get_dial_plans_without_priorities() {
         for id in [1, 2] {
             tailnet.write(Command::ReplicaUp(replica(id, &tailnet.cluster))).await;
         }
-        let options = StreamOptions { cap_ver: version, zstd: true, keep_alive: true, omit_peers: false };
+        let options = StreamOptions::new(version);
         let mut client = tailnet.open_with(node, options).await;
         let mut next_priorities = async || loop {
             if let Some(candidates) = client.next().await["ControlDialPlan"]["Candidates"].as_array() {
@@ -577,7 +577,7 @@ async fn multi_block_map_lists_peers_once_in_order() {
     for at in [0, 62, 63, 64, 90, 198] {
         let viewer = nodes[at];
         for zstd in [true, false] {
-            let options = StreamOptions { cap_ver: CapVer(142), zstd, keep_alive: true, omit_peers: false };
+            let options = StreamOptions { zstd, ..StreamOptions::new(CapVer(142)) };
             let map = tailnet.open_with(viewer, options).await.next().await;
             let peers: Vec<u64> = map["Peers"].as_array().unwrap().iter().map(|p| p["ID"].as_u64().unwrap()).collect();
             let others: Vec<u64> = nodes.iter().filter(|id| **id != viewer).map(|id| id.0).collect();

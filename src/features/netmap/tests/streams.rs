@@ -136,7 +136,7 @@ async fn viewers_share_bytes_except_timestamp() {
 async fn omit_peers_stream_gets_no_peers() {
     let tailnet = Tailnet::new(LONG).await;
     let (a, b) = (tailnet.node("a").await, tailnet.node("b").await);
-    let options = StreamOptions { cap_ver: CapVer(142), zstd: true, keep_alive: true, omit_peers: true };
+    let options = StreamOptions { omit_peers: true, ..StreamOptions::new(CapVer(142)) };
     let mut client = tailnet.open_with(a, options).await;
     let first = client.next().await;
     assert!(first.get("Peers").is_none());
@@ -148,7 +148,7 @@ async fn omit_peers_stream_gets_no_peers() {
 async fn idle_stream_gets_requested_keep_alives() {
     let tailnet = Tailnet::with_keep_alive(LONG, Duration::from_millis(1)).await;
     let (a, b) = (tailnet.node("a").await, tailnet.node("b").await);
-    let options = StreamOptions { cap_ver: CapVer(142), zstd: false, keep_alive: true, omit_peers: false };
+    let options = StreamOptions { zstd: false, ..StreamOptions::new(CapVer(142)) };
     let mut client = tailnet.open_with(a, options).await;
     client.next().await;
     for _ in 0..3 {

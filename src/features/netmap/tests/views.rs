@@ -85,7 +85,7 @@ fn stable(node: &Value) -> Value {
 }
 
 pub(super) fn fresh_view(tailnet: &Tailnet, id: NodeId) -> ClientView {
-    let options = StreamOptions { cap_ver: CapVer(142), zstd: false, keep_alive: false, omit_peers: false };
+    let options = StreamOptions { zstd: false, keep_alive: false, ..StreamOptions::new(CapVer(142)) };
     let map = tailnet.hub.snapshot(id, options).expect("the node exists");
     let mut known = ClientView::default();
     known.apply(&serde_json::from_slice(&decode(&map, false)).unwrap());
@@ -214,7 +214,7 @@ async fn backlog_is_distributed_without_full_maps() {
     let policy_version = tailnet.cluster.view().policy_version();
     let retag = |id, n| tailnet.cluster.write_now(Command::SetTags { id, tags: tags(n), policy_version }).unwrap();
     retag(shown_briefly, 0);
-    let options = StreamOptions { cap_ver: CapVer(142), zstd: false, keep_alive: true, omit_peers: false };
+    let options = StreamOptions { zstd: false, ..StreamOptions::new(CapVer(142)) };
     let inner = &tailnet.hub.inner;
     let (_, mut sent) = inner.renderer.full_map(&tailnet.cluster.view(), viewer, options).unwrap();
     assert!(sent.peers.contains(shown_briefly.0));
@@ -289,7 +289,7 @@ async fn cached_sparse_block_omits_the_viewer() {
         }
     }
     let (renderer, state) = (&tailnet.hub.inner.renderer, tailnet.cluster.view());
-    let options = StreamOptions { zstd: false, cap_ver: CapVer(142), keep_alive: true, omit_peers: false };
+    let options = StreamOptions { zstd: false, ..StreamOptions::new(CapVer(142)) };
     // The first pass fills the cache.
     for &viewer in own.iter().chain(&own) {
         assert!(renderer.is_sparse(&state, viewer));
@@ -322,9 +322,7 @@ async fn long_source_lists_are_spliced_correctly() {
             assert_eq!(filter.lists.len(), 2);
             serde_json::from_str::<Value>(&filter.to_json()).unwrap()
         };
-        let mut client = tailnet
-            .open_with(viewer, StreamOptions { zstd, cap_ver: CapVer(142), keep_alive: true, omit_peers: false })
-            .await;
+        let mut client = tailnet.open_with(viewer, StreamOptions { zstd, ..StreamOptions::new(CapVer(142)) }).await;
         let first = client.next().await;
         assert_eq!(first["PacketFilters"]["base"], expected());
         assert_eq!(first["Peers"].as_array().unwrap().len(), tailnet.cluster.view().node_count() - 1);

@@ -72,7 +72,7 @@ fn start_hub(tenant: &Tenant) -> Hub {
 /// Returns the full map of each node, including its DNS configuration, as its client would receive it.
 fn maps(hub: &Hub, tenant: &Tenant) -> Vec<String> {
     let options =
-        StreamOptions { cap_ver: quorumscale_tailcfg::CapVer(142), zstd: false, keep_alive: false, omit_peers: false };
+        StreamOptions { zstd: false, keep_alive: false, ..StreamOptions::new(quorumscale_tailcfg::CapVer(142)) };
     let frames =
         tenant.world.cluster.view().nodes().filter_map(|node| hub.snapshot(node.id, options)).collect::<Vec<_>>();
     frames.iter().map(|frame| format!("map: {}", masked(&String::from_utf8_lossy(&frame[4..])))).collect()
