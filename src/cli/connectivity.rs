@@ -41,8 +41,9 @@ fn list(relayed: &RelayedNodes, style: TableStyle) -> String {
     let mut table = Table::new(&["ID", "Node", "Relayed", "Share", "Direct", "Peer relay", "UDP", "NAT"]);
     for node in &relayed.nodes {
         let bytes = node.bytes;
-        let share = format!("{:.0}%", 100.0 * bytes.relayed_share());
-        let amounts = [size(bytes.relay), share, size(bytes.direct), size(bytes.peer_relay)];
+        let measured = |share: f64| [format!("{:.0}%", 100.0 * share), size(bytes.direct), size(bytes.peer_relay)];
+        let [share, direct, peer_relay] = node.relayed_share.map_or_else(|| ["-"; 3].map(Into::into), measured);
+        let amounts = [size(bytes.relay), share, direct, peer_relay];
         let texts = [node.id.clone(), node.name.clone()].into_iter().chain(amounts);
         table.row(texts.chain([udp(node.udp).into(), nat(node.nat).into()]).map(Into::into).collect());
     }
@@ -62,10 +63,11 @@ fn describe(connectivity: &NodeConnectivity, style: TableStyle) -> String {
     });
     let [direct, peer_relay, relay] = [node.bytes.direct, node.bytes.peer_relay, node.bytes.relay].map(size);
     let traffic = match &connectivity.sampled_at {
-        Some(time) => {
-            format!("{direct} direct, {peer_relay} through peer relays, {relay} relayed (24 hours until {time})")
-        }
-        None => "not measured".into(),
+        Some(time) => format!(
+            "{relay} relayed in 24 hours; {direct} direct and {peer_relay} through peer relays between views of this \
+             node, last at {time}"
+        ),
+        None => format!("{relay} relayed in 24 hours; other paths are not measured"),
     };
     let fields = [
         ("Node:", node.name.clone()),
@@ -76,6 +78,12 @@ fn describe(connectivity: &NodeConnectivity, style: TableStyle) -> String {
         ("Relays:", relays.collect::<Vec<_>>().join(", ")),
         ("Online:", online(connectivity)),
         ("Traffic:", traffic),
+        (
+            "Share:",
+            node.relayed_share
+                .map(|it| format!("{:.0}% relayed since the client started", 100.0 * it))
+                .unwrap_or_default(),
+        ),
         ("Not current:", connectivity.sample_problem.clone()),
         ("Advice:", connectivity.advice.clone()),
     ];

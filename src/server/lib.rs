@@ -280,7 +280,12 @@ async fn serve(mut config: Config, attempt: &mut Option<Attempt>) -> Result<(), 
     spawn_cancellable(&stop, dns_records::applications::run(cluster.clone(), live.clone()));
     spawn_cancellable(&stop, app_health::run(cluster.clone(), proxy));
     spawn_cancellable(&stop, ownership::run(cluster.clone(), live.clone()));
-    spawn_restarting(&stop, &cluster, "traffic sampling", move |it| sampler::run(it, history.clone()));
+    let counting = relay_handle.clone();
+    let sources = sampler::Sources {
+        relayed: Arc::new(move || counting.as_ref().map(|relay| relay.take_traffic()).unwrap_or_default()),
+        exports_counters: Live::derived(&live, |config| config.get(key::METRICS_PER_NODE)),
+    };
+    spawn_restarting(&stop, &cluster, "traffic sampling", move |it| sampler::run(it, history.clone(), sources.clone()));
     let (grace, stopped) = (config.get(key::OFFLINE_GRACE), stop.clone());
     spawn_restarting(&stop, &cluster, "the leader's timers", move |it| leader_tasks::run(it, grace, stopped.clone()));
     spawn_cancellable(&stop, cluster_options::follow(cluster.clone(), live.clone()));

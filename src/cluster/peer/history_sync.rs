@@ -11,7 +11,7 @@ use tokio::time::timeout;
 
 pub use crate::wire::{
     ActivityInterval, ActivityResponse, ActivityTotals, NodeHistoryRecord, NodeHistoryRequest, NodeHistoryResponse,
-    NodeHour, TrafficBytes,
+    NodeHour, RelayedBytes, TrafficBytes,
 };
 
 /// The timeout for one response. The caller tries again a few seconds later.

@@ -798,7 +798,7 @@ pub struct NodeHistoryRecord {
     #[prost(message, repeated, tag = "5")]
     pub hours: ::prost::alloc::vec::Vec<NodeHour>,
 }
-#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct NodeHour {
     /// Hours since the Unix epoch.
     #[prost(uint32, tag = "1")]
@@ -811,6 +811,16 @@ pub struct NodeHour {
     /// Absent if the counters were not read during this hour.
     #[prost(message, optional, tag = "4")]
     pub traffic: ::core::option::Option<TrafficBytes>,
+    #[prost(message, repeated, tag = "5")]
+    pub relayed: ::prost::alloc::vec::Vec<RelayedBytes>,
+}
+/// The bytes that one run of a replica has relayed for a node in an hour. They only grow.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RelayedBytes {
+    #[prost(fixed64, tag = "1")]
+    pub run: u64,
+    #[prost(uint64, tag = "2")]
+    pub bytes: u64,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct TrafficBytes {

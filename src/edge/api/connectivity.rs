@@ -15,7 +15,7 @@ use quorumscale_admin::error::OperationError;
 use quorumscale_admin::relays::region_name;
 use quorumscale_admin::{LocalSettings, formats};
 use quorumscale_cluster::C2nError;
-use quorumscale_history::nodes::{HourOfNode, Presence, SLOT, TrafficBytes};
+use quorumscale_history::nodes::{HourOfNode, NodeHistory, Presence, SLOT, TrafficBytes};
 use quorumscale_state::{Node, NodeId};
 use quorumscale_tailcfg::NetInfo;
 use schemars::JsonSchema;
@@ -80,6 +80,10 @@ pub struct NodeTraffic {
     pub udp: Option<bool>,
     pub nat: NatType,
     pub bytes: BytesByPath,
+    /// The relayed fraction of the client's traffic from its start until its counters were last read, or `null` if that
+    /// is unknown.
+    #[serde(default, rename = "relayedShare")]
+    pub relayed_share: Option<f64>,
 }
 
 /// How easily peers can connect through a node's NAT.
@@ -96,7 +100,8 @@ pub enum NatType {
     Unknown,
 }
 
-/// The sum of the bytes sent and received, as counted by the client.
+/// The sum of the bytes sent and received. The cluster's relays count their traffic continuously. Other traffic is only
+/// known between two readings of the client's counters.
 #[derive(Clone, Copy, Debug, JsonSchema, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct BytesByPath {
@@ -119,7 +124,7 @@ pub struct RelayLatency {
 pub struct ConnectivityHour {
     /// The start of the hour (RFC 3339).
     pub time: String,
-    /// `null` if the client's counters were not read during this hour.
+    /// `null` if no traffic was measured during this hour.
     pub bytes: Option<BytesByPath>,
     /// The node's status in each slot that has begun.
     pub online: Vec<OnlineStatus>,
@@ -163,7 +168,8 @@ async fn list(
             options.history.nodes.totals(options.cluster.now()).into_iter().filter(|(_, bytes)| bytes.relay > 0);
         let mut relayed: Vec<_> = relayed.filter_map(|(id, bytes)| Some((view.node(id)?, bytes))).collect();
         relayed.sort_by_key(|(_, bytes)| Reverse(bytes.relay));
-        let nodes = relayed.iter().take(limit).map(|(node, bytes)| NodeTraffic::new(node, *bytes)).collect();
+        let listed = relayed.iter().take(limit);
+        let nodes = listed.map(|(node, bytes)| NodeTraffic::new(node, *bytes, &options.history.nodes)).collect();
         Ok(Json(RelayedNodes { nodes, total: relayed.len() }))
     })
     .await
@@ -188,7 +194,7 @@ async fn show(
         latency_ms: (latency.as_secs_f64() * 1e4).round() / 10.0,
         is_home: node.hostinfo.preferred_derp.is_some_and(|home| u32::try_from(home) == Ok(region)),
     });
-    let traffic = NodeTraffic::new(node, history.total(now));
+    let traffic = NodeTraffic::new(node, history.total(now), &options.history.nodes);
     Ok(Json(NodeConnectivity {
         advice: traffic.advice(),
         node: traffic,
@@ -215,7 +221,7 @@ async fn refresh(Options { cluster, history, .. }: &Options, node: NodeId) -> St
 }
 
 impl NodeTraffic {
-    fn new(node: &Node, bytes: TrafficBytes) -> Self {
+    fn new(node: &Node, bytes: TrafficBytes, history: &NodeHistory) -> Self {
         let network = NetInfo::of(&node.hostinfo);
         let nat = match (network.port_mapping, network.hard_nat) {
             (Some(true), _) => NatType::PortMapped,
@@ -223,12 +229,14 @@ impl NodeTraffic {
             (_, Some(false)) => NatType::Easy,
             (_, None) => NatType::Unknown,
         };
-        Self { id: node.id.to_string(), name: node.given_name.clone(), udp: network.udp, nat, bytes: bytes.into() }
+        let (name, relayed_share) =
+            (node.given_name.clone(), history.counters(node.id).and_then(TrafficBytes::relayed_share));
+        Self { id: node.id.to_string(), name, udp: network.udp, nat, bytes: bytes.into(), relayed_share }
     }
 
     fn advice(&self) -> String {
         let name = &self.name;
-        let is_relayed = self.bytes.relay >= NOTABLE_BYTES && self.bytes.relayed_share() >= 0.1;
+        let is_relayed = self.bytes.relay >= NOTABLE_BYTES && self.relayed_share.is_none_or(|share| share >= 0.1);
         match (self.udp, self.nat) {
             (Some(false), _) => format!("{name} has no working UDP, so its traffic is relayed. {UDP_FIX}"),
             _ if !is_relayed => String::new(),
@@ -237,13 +245,6 @@ impl NodeTraffic {
             }
             _ => format!("Some traffic of {name} is relayed. Diagnose the connection to a peer to find out why."),
         }
-    }
-}
-
-impl BytesByPath {
-    /// Returns the fraction that went through a DERP relay.
-    pub fn relayed_share(&self) -> f64 {
-        self.relay as f64 / self.direct.saturating_add(self.peer_relay).saturating_add(self.relay).max(1) as f64
     }
 }
 
@@ -273,7 +274,8 @@ mod tests {
     fn peer_relay_is_suggested_only_where_it_helps() {
         let advice = |udp, nat, relay| {
             let bytes = BytesByPath { direct: NOTABLE_BYTES, peer_relay: 0, relay };
-            NodeTraffic { id: "1".into(), name: "db".into(), udp: Some(udp), nat, bytes }.advice()
+            let relayed_share = Some(relay as f64 / (relay + NOTABLE_BYTES) as f64);
+            NodeTraffic { id: "1".into(), name: "db".into(), udp: Some(udp), nat, bytes, relayed_share }.advice()
         };
         assert!(advice(true, NatType::Hard, NOTABLE_BYTES).ends_with(PEER_RELAY_FIX));
         assert!(advice(false, NatType::Hard, NOTABLE_BYTES).ends_with(UDP_FIX));

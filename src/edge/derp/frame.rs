@@ -135,6 +135,11 @@ pub(super) fn is_disco(frame: &[u8]) -> bool {
     packet.len() >= MIN_LEN && packet.starts_with(MAGIC)
 }
 
+/// Returns the size of the packet in a frame.
+pub(super) fn packet_len(frame: &[u8]) -> u64 {
+    frame.len().saturating_sub(HEADER_LEN + KEY_LEN) as u64
+}
+
 /// Why a peer is gone.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum GoneReason {

@@ -54,6 +54,16 @@ pub(super) struct RelayClient {
     is_suspect: AtomicBool,
     /// The last period in which the key was added to [`Registry::users`].
     used_in: AtomicU64,
+    /// The data that was sent and received since [`Registry::take_traffic`].
+    bytes: AtomicU64,
+}
+
+impl RelayClient {
+    fn move_traffic_to(&self, traffic: &mut HashMap<NodeKey, u64>) {
+        if let bytes @ 1.. = self.bytes.swap(0, Ordering::Relaxed) {
+            *traffic.entry(self.key).or_default() += bytes;
+        }
+    }
 }
 
 /// The peers that a connection has sent packets to.
@@ -79,6 +89,8 @@ pub(super) struct Registry {
     /// The keys that have exchanged data in the current period.
     users: Mutex<HashSet<NodeKey>>,
     period: AtomicU64,
+    /// The remaining [`RelayClient::bytes`] of closed connections.
+    closed_traffic: Mutex<HashMap<NodeKey, u64>>,
 }
 
 /// The connections for one key. Never empty.
@@ -106,6 +118,7 @@ impl Registry {
             presence: broadcast::Sender::new(PRESENCE_BACKLOG),
             users: Mutex::default(),
             period: AtomicU64::new(1),
+            closed_traffic: Mutex::default(),
         }
     }
 
@@ -130,6 +143,7 @@ impl Registry {
             contended: AtomicBool::new(false),
             is_suspect: AtomicBool::new(false),
             used_in: AtomicU64::new(0),
+            bytes: AtomicU64::new(0),
         });
         let mut keys = self.write();
         if keys.len() >= self.capacity && !keys.contains_key(&key) {
@@ -154,6 +168,11 @@ impl Registry {
 
     /// Removes a connection. If it was the key's last connection, notifies the peers that the key has sent packets to.
     pub(super) fn remove(&self, client: &Arc<RelayClient>, contacted: ContactedPeers) {
+        let mut closed = self.closed_traffic.lock().unwrap_or_else(PoisonError::into_inner);
+        if closed.len() < self.capacity {
+            client.move_traffic_to(&mut closed);
+        }
+        drop(closed);
         let mut keys = self.write();
         if let Some(connections) = keys.get_mut(&client.key) {
             contacted.0.into_iter().for_each(|peer| connections.contacted.insert(peer));
@@ -217,8 +236,12 @@ impl Registry {
 
     /// Records that a client has sent or received a packet.
     pub(super) fn record_use(&self, client: &RelayClient, frame: &[u8]) {
+        if frame::is_disco(frame) {
+            return;
+        }
+        client.bytes.fetch_add(frame::packet_len(frame), Ordering::Relaxed);
         let period = self.period.load(Ordering::Relaxed);
-        if client.used_in.load(Ordering::Relaxed) != period && !frame::is_disco(frame) {
+        if client.used_in.load(Ordering::Relaxed) != period {
             client.used_in.store(period, Ordering::Relaxed);
             let mut users = self.users.lock().unwrap_or_else(PoisonError::into_inner);
             if users.len() < self.capacity {
@@ -232,6 +255,14 @@ impl Registry {
         let mut users = self.users.lock().unwrap_or_else(PoisonError::into_inner);
         self.period.fetch_add(1, Ordering::Relaxed);
         std::mem::take(&mut users)
+    }
+
+    /// Returns the bytes that each key has sent and received since the last call.
+    pub(super) fn take_traffic(&self) -> HashMap<NodeKey, u64> {
+        let mut traffic = std::mem::take(&mut *self.closed_traffic.lock().unwrap_or_else(PoisonError::into_inner));
+        let keys = self.read();
+        keys.values().flat_map(|connections| &connections.all).for_each(|client| client.move_traffic_to(&mut traffic));
+        traffic
     }
 
     /// Returns the keys whose home this relay is, and that have been connected for at least `time`.

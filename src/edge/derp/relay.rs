@@ -104,6 +104,11 @@ impl Relay {
         self.inner.bytes_sent.clone()
     }
 
+    /// Returns the bytes that each node has sent and received since the last call, apart from path discovery.
+    pub fn take_traffic(&self) -> std::collections::HashMap<NodeKey, u64> {
+        self.inner.registry.take_traffic()
+    }
+
     /// Returns how many nodes are connected.
     pub fn clients(&self) -> usize {
         self.inner.registry.len()

@@ -154,8 +154,8 @@ fn deliver(
 ) {
     let Inner { meters, registry, routes, .. } = &*relay.inner;
     meters.packets_in.increment(1);
-    meters.bytes_in.increment(packet_len(&frame));
-    if !relay.inner.is_within_quota(client.tailnet, packet_len(&frame)) {
+    meters.bytes_in.increment(frame::packet_len(&frame));
+    if !relay.inner.is_within_quota(client.tailnet, frame::packet_len(&frame)) {
         return;
     }
     registry.record_use(client, &frame);
@@ -217,7 +217,7 @@ async fn write_frames<W: AsyncWrite + Unpin>(relay: &Relay, writer: &mut W, fram
         }
         if frame[0] == kind::RECV_PACKET {
             packets += 1;
-            bytes += packet_len(frame);
+            bytes += frame::packet_len(frame);
         }
     }
     timeout(WRITE_TIMEOUT, writer.flush()).await??;
@@ -225,10 +225,6 @@ async fn write_frames<W: AsyncWrite + Unpin>(relay: &Relay, writer: &mut W, fram
     relay.inner.meters.bytes_out.increment(bytes);
     relay.inner.bytes_sent.fetch_add(bytes, Ordering::Relaxed);
     Ok(())
-}
-
-fn packet_len(frame: &[u8]) -> u64 {
-    frame.len().saturating_sub(frame::HEADER_LEN + frame::KEY_LEN) as u64
 }
 
 /// A token bucket that holds [`NOT_HERE_BURST`] tokens and refills at one token per second.

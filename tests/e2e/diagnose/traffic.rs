@@ -29,10 +29,10 @@ pub async fn conditions_are_reported(net: &Tailnet) {
     let home = net.until(2, "connectivity home", is_seen).await;
     assert_eq!((&home["node"]["nat"], &home["node"]["udp"]), (&"hard".into(), &true.into()));
     assert!(home["relays"][0]["latencyMs"].is_number() && home["relays"][0]["name"] != "", "{home:#}");
-    // Nobody has looked at this node, so its replica took the sample.
     net.cli("settings set metrics.per_node true");
     assert!(metrics(net, "").contains("access denied"));
     let key = net.cli("apikeys create --role auditor");
+    assert!(!metrics(net, &key).contains(r#"traffic_bytes_total{id="4""#), "nobody has looked at this node");
     let is_sampled =
         || metrics(net, &key).contains(r#"quorumscale_node_traffic_bytes_total{id="4",node="office",path="relay"}"#);
     eventually("the node is sampled in the background", 3 * TIMEOUT, is_sampled).await;

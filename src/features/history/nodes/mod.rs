@@ -1,7 +1,8 @@
 //! Each node's traffic and online status over the last 24 hours.
 //!
-//! The history is kept in memory, outside Raft. Every replica observes the online status itself. Traffic comes from the
-//! clients' counters, and replicas copy each other's new samples, so any replica can serve or continue a node's history.
+//! The history is kept in memory, outside Raft. Every replica observes the online status itself. Relays count what they
+//! carry, and other traffic comes from a client's counters, which are read on demand. Replicas copy each other's new
+//! numbers, so any replica can serve or continue a node's history.
 
 mod record;
 pub mod sampler;

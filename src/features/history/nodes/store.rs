@@ -39,6 +39,11 @@ impl NodeHistory {
         self.lock().records.get(&node).map(|(record, _)| record.clone()).unwrap_or_default()
     }
 
+    /// Returns the latest reading of a node's traffic counters.
+    pub fn counters(&self, node: NodeId) -> Option<TrafficBytes> {
+        Some(self.lock().records.get(&node)?.0.latest_sample()?.1)
+    }
+
     /// Returns when a node's traffic counters were last read, through any replica.
     pub fn sampled(&self, node: NodeId) -> Option<Time> {
         Some(self.lock().records.get(&node)?.0.latest_sample()?.0)
@@ -54,6 +59,14 @@ impl NodeHistory {
     pub(super) fn add_sample(&self, node: NodeId, counters: TrafficBytes, asked: Time, now: Time) {
         self.lock().update(node, |record| {
             record.add_sample(counters, asked, now);
+            true
+        });
+    }
+
+    /// Adds the bytes that this replica has relayed.
+    pub(super) fn add_relayed(&self, node: NodeId, bytes: u64, now: Time) {
+        self.lock().update(node, |record| {
+            record.add_relayed(self.run, bytes, now);
             true
         });
     }

@@ -51,7 +51,8 @@ fn traffic_survives_restarts_and_late_responses() {
         assert_eq!(total(&history, at), expected);
     }
     history.add_sample(NODE, relayed(20), minute(69), minute(71));
-    assert_eq!([71, 24 * 60, 25 * 60].map(|at| total(&history, at)), [130, 30, 0]);
+    // Of the last 65 minutes, 10 are in the second hour.
+    assert_eq!([71, 24 * 60, 25 * 60].map(|at| total(&history, at)), [130, 5, 0]);
     sample(&history, 9000, 48 * 60);
     assert_eq!(total(&history, 48 * 60), 0, "traffic since an expired sample has no known time");
 }
@@ -98,4 +99,30 @@ fn new_replica_copies_all_nodes_except_deleted_ones() {
     history.observe(&nodes[1..], minute(1));
     assert_eq!(copy(&history, &new, 1), 2499);
     assert_eq!([new.record(NODE), new.record(NodeId(2))], [NodeRecord::default(), history.record(NodeId(2))]);
+}
+
+#[test]
+fn relays_counts_add_up_across_replicas_and_restarts() {
+    let [one, other, restarted] = [1, 2, 3].map(NodeHistory::new);
+    for (history, bytes) in [(&one, 100), (&other, 20), (&one, 100), (&restarted, 3)] {
+        history.add_relayed(NODE, bytes, minute(1));
+        for (from, to) in [(&one, &other), (&restarted, &other), (&other, &one), (&other, &restarted)] {
+            copy(from, to, 1);
+        }
+    }
+    assert_eq!([&one, &other, &restarted].map(|history| total(history, 2)), [223; 3]);
+}
+
+#[test]
+fn clients_count_only_adds_the_traffic_of_other_relays() {
+    for (reported, expected) in [(600, [0, 600, 0]), (900, [0, 600, 300])] {
+        let history = NodeHistory::new(1);
+        sample(&history, 0, 0);
+        history.add_relayed(NODE, 600, minute(70));
+        let counters = TrafficBytes { direct: 3000, ..relayed(reported) };
+        history.add_sample(NODE, counters, minute(180), minute(180));
+        let hours = history.record(NODE).hours(minute(180));
+        let traffic = [4, 3, 2].map(|age| hours[HOURS - age].traffic.unwrap());
+        assert_eq!((traffic.map(|hour| hour.relay), traffic.map(|hour| hour.direct)), (expected, [1000; 3]));
+    }
 }

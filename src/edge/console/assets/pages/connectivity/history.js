@@ -22,7 +22,7 @@ const PATHS = [
 const STATUSES = { online: "Online", partly: "Partly", offline: "Offline", unknown: "Not recorded" };
 
 /** @param {Bytes | null} bytes */
-export const totalBytes = (bytes) => (bytes ? bytes.direct + bytes.peerRelay + bytes.relay : 0);
+const totalBytes = (bytes) => (bytes ? bytes.direct + bytes.peerRelay + bytes.relay : 0);
 
 /** @param {Connectivity} connectivity */
 export function trafficHistory({ node, hours }) {

@@ -7,7 +7,6 @@ import { h } from "../../ui/dom.js";
 import { count, size } from "../../ui/format.js";
 import { card } from "../../ui/layout.js";
 import { redraw } from "../cluster/follow.js";
-import { totalBytes } from "./history.js";
 
 /** @typedef {import("./types").NodeTraffic} NodeTraffic */
 
@@ -34,17 +33,17 @@ export function relayedMachines() {
  */
 function list(nodes, total) {
   const most = nodes[0]?.bytes.relay ?? 1;
-  const rows = nodes.map(({ id, name, udp, nat, bytes }) => {
+  const rows = nodes.map(({ id, name, udp, nat, bytes, relayedShare }) => {
     const bar = h("span", { "data-kind": "relay" });
     bar.style.setProperty("width", `${(100 * bytes.relay) / most}%`);
-    const share = Math.round((100 * bytes.relay) / totalBytes(bytes));
+    const share = typeof relayedShare === "number" && ` (${Math.round(100 * relayedShare)}% of its traffic)`;
     const reason = udp === false ? badge("UDP blocked", "warn") : nat === "hard" && badge("Hard NAT", "warn");
     return h(
       "li",
       {},
       h("span", {}, h("a", { href: href(`machines/${id}`) }, name), " ", reason),
       h("span", { class: "connectivity-bar" }, bar),
-      h("span", {}, h("strong", {}, size(bytes.relay)), h("span", { class: "soft" }, ` (${share}% of its traffic)`)),
+      h("span", {}, h("strong", {}, size(bytes.relay)), h("span", { class: "soft" }, share)),
     );
   });
   const heading = {

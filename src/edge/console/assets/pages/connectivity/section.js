@@ -52,7 +52,8 @@ function render(connectivity) {
     h(
       "p",
       { class: "help" },
-      sampledAt ? ["Traffic was last measured ", relativeTime(sampledAt), "."] : "Traffic has not been measured.",
+      "Relayed traffic is always counted. Other traffic is measured between visits to this page",
+      sampledAt ? [", most recently ", relativeTime(sampledAt), "."] : ".",
       sampleProblem && ` The latest attempt failed: ${sampleProblem}.`,
     ),
   );
