@@ -1,4 +1,4 @@
-// The newest Tailscale release that the server is tested with. "tests/clients/build newest" builds the clients with this file.
+// The newest Tailscale release that the server is tested with. tests/clients/build builds the clients with this file.
 module quorumscale/tests/clients
 
 go 1.27.4

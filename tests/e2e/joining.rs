@@ -154,7 +154,7 @@ async fn dropped_upgrade_is_reported_once() {
     assert_eq!(cluster.log(1).matches("a proxy removed").count(), 1);
 }
 
-/// Only the `newest-client` suite has clients with hybrid handshakes.
+/// The clients of the `older-client` and `oldest-client` suites have no hybrid handshakes.
 #[tokio::test(flavor = "multi_thread")]
 async fn node_without_hybrid_handshakes_reaches_the_others() {
     let cluster = Cluster::start(1).await;

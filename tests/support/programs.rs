@@ -24,7 +24,7 @@ pub fn program(name: &str) -> PathBuf {
     path
 }
 
-/// Returns the directory of the oldest or newest Go clients, if their suite is running the tests.
+/// Returns the directory of the older or oldest Go clients, if their suite is running the tests.
 fn other_clients() -> Option<PathBuf> {
     std::env::var_os("QUORUMSCALE_OTHER_CLIENTS").map(PathBuf::from)
 }

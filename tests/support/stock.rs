@@ -44,6 +44,13 @@ impl Tailscaled {
         Self::spawn(command, device.unwrap_or(NO_DEVICE)).await
     }
 
+    /// Like [`Tailscaled::start_in_namespace`], with a release that has an SSH server.
+    pub async fn start_ssh_server(network: &Network, host: u64) -> Tailscaled {
+        let mut command = network.command(host);
+        command.arg(program("ssh/tailscaled"));
+        Self::spawn(command, NO_DEVICE).await
+    }
+
     /// Starts the daemon through a command that runs its arguments, such as `nsenter`.
     pub async fn start_through(mut runner: Command) -> Tailscaled {
         runner.arg(program("tailscaled"));

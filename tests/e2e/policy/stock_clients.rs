@@ -77,7 +77,7 @@ async fn ssh_server_honors_accept_env() {
     cluster.create_user(1, "alice");
     let key = cluster.cli(1, "preauthkeys create --reusable --user alice");
     let laptop = Tailscaled::start_in_namespace(cluster.network(), 1, None).await;
-    let server = Tailscaled::start_in_namespace(cluster.network(), 2, None).await;
+    let server = Tailscaled::start_ssh_server(cluster.network(), 2).await;
     laptop.join(&cluster.url(1), "laptop", &key, &[]);
     server.join(&cluster.url(2), "server", &key, &["--ssh"]);
 

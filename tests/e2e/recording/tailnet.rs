@@ -45,7 +45,9 @@ impl Tailnet {
     pub async fn on(cluster: Cluster, policy: &str) -> Self {
         cluster.create_user(1, "alice");
         cluster.set_policy(1, policy);
-        let (laptop, web) = (client(&cluster, 11, None).await, client(&cluster, 12, None).await);
+        cluster.network().attach_host(12);
+        let (laptop, web) =
+            (client(&cluster, 11, None).await, Tailscaled::start_ssh_server(cluster.network(), 12).await);
         laptop.join(&cluster.url(1), "laptop", &cluster.cli(1, "preauthkeys create --user alice"), &[]);
         web.join(&cluster.url(1), "web", &cluster.cli(1, "preauthkeys create --tags tag:server"), &["--ssh"]);
         reaches(&laptop, "100.64.0.2").await;
