@@ -38,7 +38,7 @@ fn sample(document: &Value, schema: &Value, depth: usize) -> Value {
 }
 
 /// Returns a response to a request such as `GET /api/v1/node?user=alice`, from the OpenAPI document.
-fn response(line: &str) -> Option<Value> {
+pub(super) fn response(line: &str) -> Option<Value> {
     let (method, target) = line.split_once(' ')?;
     let target: Vec<_> = target.split('?').next()?.split('/').collect();
     quorumscale_api::VERSIONS.into_iter().find_map(|version| {

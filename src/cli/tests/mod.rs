@@ -7,6 +7,7 @@ mod debug_bundle;
 mod errors;
 mod fake;
 mod files;
+mod flags;
 mod funnel;
 mod hostile;
 mod local;
