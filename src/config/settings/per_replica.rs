@@ -49,7 +49,7 @@ declare! {
         in_headscale();
     ACME_EMAIL: Text = "acme_email", Unset,
         "The contact email address for the ACME account. Some CAs require one.",
-        check(is_email, "must be a single email address, such as admin@example.com"), example("admin@example.com"),
+        check(quorumscale_util::email::is_address, "must be a single email address, such as admin@example.com"), example("admin@example.com"),
         in_headscale();
     ACME_PROFILE: Text = "acme_profile", Derived("shortlived for an IP address at Let's Encrypt, otherwise none"),
         "The CA's certificate profile.",
@@ -398,11 +398,6 @@ declare! {
 fn is_host(text: &str) -> bool {
     text.parse::<std::net::IpAddr>().is_ok()
         || !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._".contains(&byte))
-}
-
-fn is_email(text: &str) -> bool {
-    text.split_once('@').is_some_and(|(name, host)| !name.is_empty() && !host.is_empty())
-        && !text.contains([' ', ',', '?', ':'])
 }
 
 fn is_interface(name: &str) -> bool {
