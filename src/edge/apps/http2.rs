@@ -11,6 +11,7 @@ use h2::server::{Builder, SendResponse};
 use h2::{Reason, RecvStream, SendStream};
 use http::{HeaderMap, HeaderValue, Request, Response, header};
 use hyper::body::Body;
+use quorumscale_http2::LiteralHeaders;
 use quorumscale_state::Time;
 use std::future::poll_fn;
 use std::pin::pin;
@@ -35,7 +36,7 @@ pub async fn serve(
         .max_send_buffer_size(BUFFER)
         .initial_connection_window_size(UPLOAD_WINDOW)
         .initial_window_size(UPLOAD_WINDOW / 2)
-        .handshake(stream);
+        .handshake(LiteralHeaders::new(stream, MAX_HEAD));
     let (mut connection, mut uploads) = (handshake.await?, Uploads::default());
     let mut drained = pin!(drain.cancelled().fuse());
     poll_fn(move |cx| {

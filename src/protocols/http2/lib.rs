@@ -6,6 +6,8 @@
 //!
 //! Each request is read completely before its handler starts. Server push, priorities and `CONNECT` are not supported.
 //! `tests/h2spec/run` checks conformance.
+//!
+//! The applications' proxy uses `h2`, with [`LiteralHeaders`] in front of it.
 
 #![forbid(unsafe_code)]
 
@@ -15,6 +17,7 @@ mod frame;
 mod head;
 mod hpack;
 mod huffman;
+mod literal_headers;
 mod protocol;
 mod stream;
 mod stream_ids;
@@ -22,6 +25,7 @@ mod stream_ids;
 mod tests;
 
 pub use connection::{Connection, Timeouts};
+pub use literal_headers::LiteralHeaders;
 
 use axum::response::Response;
 use bytes::Bytes;

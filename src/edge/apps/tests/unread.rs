@@ -60,14 +60,24 @@ impl Blocked {
         self.frame(HEADERS, flags, self.next_id - 2, &block).await
     }
 
+    async fn next_frame(&mut self) -> ([u8; 9], Vec<u8>) {
+        let mut head = [0; 9];
+        in_time(self.stream.read_exact(&mut head)).await.unwrap();
+        let mut payload = vec![0; u16::from_be_bytes([head[1], head[2]]).into()];
+        in_time(self.stream.read_exact(&mut payload)).await.unwrap();
+        (head, payload)
+    }
+
+    /// Skips frames until the head of a response.
+    async fn response(&mut self, id: u32) {
+        while !matches!(self.next_frame().await.0, [_, _, _, HEADERS, _, stream @ ..] if stream == id.to_be_bytes()) {}
+    }
+
     /// Waits until the proxy has read all earlier frames, and checks that it has neither refused nor answered them.
     async fn ping(&mut self) {
         self.frame(PING, 0, 0, &[0; 8]).await.unwrap();
         loop {
-            let mut head = [0; 9];
-            in_time(self.stream.read_exact(&mut head)).await.unwrap();
-            let mut payload = vec![0; u16::from_be_bytes([head[1], head[2]]).into()];
-            in_time(self.stream.read_exact(&mut payload)).await.unwrap();
+            let (head, payload) = self.next_frame().await;
             match (head[3], head[4]) {
                 (PING, ACK) => return,
                 (SETTINGS, 0) => self.frame(SETTINGS, ACK, 0, &[]).await.unwrap(),
@@ -193,6 +203,35 @@ async fn small_frames_of_a_blocked_upload_do_not_keep_read_buffers() {
             client.frame(UNKNOWN, 0, 0, &[1; 1 << 14]).await.unwrap();
         }
         client.ping().await;
+    }
+    let growth = resident_memory().saturating_sub(before);
+    assert!(growth < 1024, "{growth} KiB");
+}
+
+#[cfg(target_os = "linux")]
+#[tokio::test]
+async fn indexed_paths_do_not_keep_read_buffers() {
+    const CONTINUATION: u8 = 9;
+    if passes_in_own_process() {
+        return;
+    }
+    let fixture = Fixture::new().await;
+    let mut client = Blocked::connect(&fixture).await;
+    // GET, https, an authority of 127 + 60 * 1024 bytes, and a path that is added to the table.
+    let block = [&[0x82, 0x87, 0x01, 0x7f, 0x80, 0xe0, 0x03][..], &[b'a'; 127 + (60 << 10)], b"\x44\x02/a"].concat();
+    let (first, rest) = block.split_at(1 << 14);
+    let mut before = 0;
+    for request in 0..110 {
+        let id = 2 * request + 1;
+        client.frame(HEADERS, END_STREAM_AND_HEADERS & !END_HEADERS, id, first).await.unwrap();
+        for part in rest.chunks(1 << 14) {
+            client.frame(CONTINUATION, 0, id, part).await.unwrap();
+        }
+        client.frame(CONTINUATION, END_HEADERS, id, &[]).await.unwrap();
+        client.response(id).await;
+        if request == 10 {
+            before = resident_memory();
+        }
     }
     let growth = resident_memory().saturating_sub(before);
     assert!(growth < 1024, "{growth} KiB");
