@@ -22,6 +22,7 @@ mod services;
 mod settings;
 mod shell;
 mod tailnets;
+mod traffic;
 mod upgrade;
 mod users;
 

@@ -93,7 +93,7 @@ export async function request(method, path, body, headers = tailnetHeader()) {
 export async function exchange(method, path, body, headers) {
   if (hasPrivateKey(body)) throw new ApiError(400, "The input contains a private key, so it was not sent.");
   if (body !== undefined) headers["Content-Type"] = "application/json";
-  if (method !== "GET") headers["Idempotency-Key"] = idempotencyKey();
+  if (method !== "GET" && method !== "HEAD") headers["Idempotency-Key"] = idempotencyKey();
   for (let attempt = 1; ; attempt += 1) {
     const isSameSession = trackSession();
     try {
@@ -139,7 +139,7 @@ async function send(path, init, timeout) {
   );
   const text = await response.text().catch(noResponse);
   const data = parseJson(text);
-  if (response.ok && data !== null) return { data, headers: response.headers };
+  if (response.ok && (data !== null || init.method === "HEAD")) return { data, headers: response.headers };
   throw toApiError(response, text);
 }
 

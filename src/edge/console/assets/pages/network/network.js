@@ -8,7 +8,7 @@ import { breakable } from "../../ui/format.js";
 import { callout, emptyState, pageHeader, section, tabs } from "../../ui/layout.js";
 import { cell, pagedTable } from "../../ui/table.js";
 import { settingLink } from "../cluster/status.js";
-import { activePolicy } from "../policy/active.js";
+import { PolicyCopy } from "../policy/active.js";
 import { settingsView } from "../settings/settings.js";
 import { httpsCard } from "./https.js";
 import { addresses } from "./addresses.js";
@@ -39,6 +39,7 @@ export default async function networkPage(app) {
 async function general(app) {
   const container = h("div");
   const editor = { canWrite: app.canChangeNetwork, reload };
+  const policy = new PolicyCopy();
   let latest = 0;
   let shown = "";
   async function reload() {
@@ -50,12 +51,12 @@ async function general(app) {
       get("/reservations"),
       get("/wireguard/warnings"),
       get("/dns/https"),
-      activePolicy(),
+      policy.refresh(),
     ]);
     // Rendering again would move the keyboard focus.
     if (sequence !== latest || JSON.stringify(data) === shown) return;
     shown = JSON.stringify(data);
-    const [network, dns, { settings }, { reservations }, { warnings }, https, policy] = data;
+    const [network, dns, { settings }, { reservations }, { warnings }, https] = data;
     show(
       container,
       differences(network),
@@ -63,7 +64,7 @@ async function general(app) {
       magicDns(dns, settings, editor),
       httpsCard(https, { canWrite: app.canWrite, reload }),
       nameservers(dns, editor),
-      profiles(policy, editor),
+      profiles(policy.text, editor),
       records(dns, editor),
       addresses(network, reservations, editor),
       relays(network),

@@ -1,4 +1,5 @@
-import { ApiError, get, onChange } from "../../core/api.js";
+import { ApiError, exchange, get, onChange } from "../../core/api.js";
+import { tailnetHeader } from "../../core/tailnet.js";
 import { update } from "../../core/update.js";
 import { normalize } from "./hujson.js";
 
@@ -7,11 +8,38 @@ import { normalize } from "./hujson.js";
  * @returns {Promise<string>}
  */
 export async function activePolicy() {
-  try {
-    return normalize((await get("/policy")).policy);
-  } catch (error) {
-    if (error instanceof ApiError && error.status === 404) return "";
-    throw error;
+  return normalize((await get("/policy").catch(unlessMissing))?.policy ?? "");
+}
+
+/** @param {unknown} error */
+function unlessMissing(error) {
+  if (error instanceof ApiError && error.status === 404) return null;
+  throw error;
+}
+
+/** @param {"GET" | "HEAD"} method */
+async function read(method) {
+  const response = await exchange(method, "/policy", undefined, tailnetHeader()).catch(unlessMissing);
+  return { body: response?.data, version: response?.headers.get("X-Quorumscale-Revision") ?? "" };
+}
+
+/** A page's copy of the active policy. It is downloaded again only if its version has changed. */
+export class PolicyCopy {
+  /** Empty if no policy was saved, or if the replica doesn't report revisions. */
+  version = "";
+  /** The text as the server stores it, which its diffs refer to. */
+  stored = "";
+
+  get text() {
+    return normalize(this.stored);
+  }
+
+  /** Updates the copy, and returns a short value that changes whenever the policy does. */
+  async refresh() {
+    if (this.version && (await read("HEAD")).version === this.version) return this.version;
+    const { body, version } = await read("GET");
+    [this.version, this.stored] = [version, body?.policy ?? ""];
+    return version || String(body?.updatedAt ?? "");
   }
 }
 

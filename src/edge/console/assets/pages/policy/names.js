@@ -62,19 +62,23 @@ export function kindOf(name) {
  * @returns {Promise<import("./types").Suggest>}
  */
 export async function loadSuggestions(app) {
-  /** @type {string[]} */
-  let known = [];
+  /** @type {[string[], string[]]} */
+  let [ofUsers, ofServices] = [[], []];
   // Suggestions are optional, so a failed request must not keep the editor from opening.
-  const reload = async () => {
-    known = await tailnetNames().catch(() => known);
+  const reloadUsers = async () => {
+    ofUsers = await userNames().catch(() => ofUsers);
+  };
+  const reloadServices = async () => {
+    ofServices = await serviceNames().catch(() => ofServices);
   };
   app.onLeave(
     onChange(({ kinds }) => {
-      if (kinds.includes("user") || kinds.includes("service")) void reload();
+      if (kinds.includes("user")) void reloadUsers();
+      if (kinds.includes("service")) void reloadServices();
     }),
   );
-  await reload();
-  return (policy, usage) => suggestions(policy, known, usage);
+  await Promise.all([reloadUsers(), reloadServices()]);
+  return (policy, usage) => suggestions(policy, [...ofServices, ...ofUsers], usage);
 }
 
 /**
@@ -111,18 +115,15 @@ export const searchName = (user) => policyName({ ...user, providerId: "" });
 export const isNameOf = ({ name, email, providerId }, text) =>
   [name, `${name}@`, `${providerId}@`].includes(text) || (email !== "" && email.toLowerCase() === text.toLowerCase());
 
-export async function tailnetNames() {
-  const [{ users }, roles, { services }, published] = await Promise.all([
-    get("/user"),
-    get("/roles"),
-    get("/services"),
-    hasApps() ? get("/apps") : null,
-  ]);
+export const tailnetNames = async () => (await Promise.all([serviceNames(), userNames()])).flat();
+
+async function userNames() {
+  const [{ users }, roles] = await Promise.all([get("/user"), get("/roles")]);
   // Users of different identity providers can have the same name, so prefer their email addresses.
-  return [
-    ...roles.users.flatMap(({ groups }) => groups),
-    ...services.map(({ name }) => name),
-    ...(published?.apps ?? []).map(({ name }) => `app:${name}`),
-    ...users.map(policyName),
-  ];
+  return [...roles.users.flatMap(({ groups }) => groups), ...users.map(policyName)];
+}
+
+async function serviceNames() {
+  const [{ services }, published] = await Promise.all([get("/services"), hasApps() ? get("/apps") : null]);
+  return [...services.map(({ name }) => name), ...(published?.apps ?? []).map(({ name }) => `app:${name}`)];
 }

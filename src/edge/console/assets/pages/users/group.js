@@ -8,11 +8,13 @@ import { h, show } from "../../ui/dom.js";
 import { count, errorText } from "../../ui/format.js";
 import { pageHeader, section } from "../../ui/layout.js";
 import { pager, table } from "../../ui/table.js";
+import { PolicyCopy } from "../policy/active.js";
+import { STARTER_POLICY } from "../policy/draft.js";
 import { entries } from "../policy/entries.js";
 import { editGroup } from "../policy/entry-form.js";
-import { editablePolicy } from "../policy/save.js";
 import { GROUPS, tableTab } from "../policy/tables.js";
-import { accessHistory, accessSection } from "./access.js";
+import { accessSection } from "./access.js";
+import { accessHistory } from "./history.js";
 import { assetLabel } from "./lifecycle.js";
 
 const PAGE_SIZE = 10;
@@ -41,12 +43,14 @@ export default async function groupsPage(app) {
  * @param {string} name
  */
 async function groupPage(app, name) {
-  const [page, history] = [h("div"), accessHistory()];
+  const active = new PolicyCopy();
+  const [page, history] = [h("div"), accessHistory(active)];
   const subject = { name, matches: (/** @type {string} */ other) => other === name };
   await follow(
     app,
-    () => Promise.all([get("/groups"), editablePolicy()]),
-    ([{ groups }, policy]) => {
+    () => Promise.all([get("/groups"), active.refresh()]),
+    ([{ groups }]) => {
+      const policy = active.text || STARTER_POLICY;
       const group = groups.find((candidate) => candidate.name === name);
       if (!group)
         return show(

@@ -13,14 +13,16 @@ import { pagedTable } from "../../ui/table.js";
 import { fetchEntries } from "../audit/filters.js";
 import { timeline } from "../audit/timeline.js";
 import { machineTable } from "../machines/summary.js";
+import { PolicyCopy } from "../policy/active.js";
+import { STARTER_POLICY } from "../policy/draft.js";
 import { definedNames } from "../policy/hujson.js";
 import { policyName, searchName } from "../policy/names.js";
 import { loadMeanings } from "../policy/namesakes.js";
-import { editablePolicy } from "../policy/save.js";
 import { nameList } from "../policy/tables.js";
-import { accessHistory, accessSection } from "./access.js";
+import { accessSection } from "./access.js";
 import { appsSection } from "./apps.js";
 import { edits, ownedBy, roleLabel, status } from "./columns.js";
+import { accessHistory } from "./history.js";
 import { assetLabel, offboardUser } from "./lifecycle.js";
 
 const LIMIT = 10;
@@ -29,14 +31,15 @@ const BACK = { label: "Users", href: "#/users" };
 /**
  * @param {import("../../types").App} app
  * @param {string} id
+ * @param {PolicyCopy} active
  */
-async function load(app, id) {
+async function load(app, id, active) {
   const [summary] = /^\d+$/.test(id) ? (await get(`/user/search?id=${id}`)).users : [];
   if (!summary) return null;
-  const [machines, owned, policy, records, means, opened] = await Promise.all([
+  const [machines, owned, policyVersion, records, means, opened] = await Promise.all([
     get(`/machines?userId=${id}&limit=${LIMIT}`),
     app.session.role === "admin" ? get(`/user/${id}/assets`) : null,
-    editablePolicy(),
+    active.refresh(),
     fetchEntries({ resource: `user:${id}` }, LIMIT, null),
     loadMeanings(),
     hasApps() ? get(`/user/${id}/apps`) : null,
@@ -45,7 +48,7 @@ async function load(app, id) {
     summary,
     machines,
     credentials: owned?.assets.filter((asset) => !asset.id.startsWith("node:")),
-    policy,
+    policyVersion,
     records,
     means,
     apps: opened?.apps,
@@ -57,17 +60,19 @@ async function load(app, id) {
  * @param {string} id
  */
 export async function personPage(app, id) {
-  const [page, history] = [h("div"), accessHistory()];
+  const active = new PolicyCopy();
+  const [page, history] = [h("div"), accessHistory(active)];
   const reload = follow(
     app,
-    () => load(app, id),
+    () => load(app, id, active),
     (data) => {
       if (!data)
         return show(
           page,
           pageHeader({ title: "User not found", description: "They may have been deleted or merged.", back: BACK }),
         );
-      const { summary, machines, credentials, policy, records, means, apps } = data;
+      const { summary, machines, credentials, records, means, apps } = data;
+      const policy = active.text || STARTER_POLICY;
       const { user, access, groups } = summary;
       const defined = definedNames(policy, "groups");
       /** @param {string[]} names */

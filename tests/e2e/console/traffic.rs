@@ -1,0 +1,50 @@
+//! Tests how much the console downloads.
+
+use super::{PAGE_TIMEOUT, open_page, signed_in};
+use crate::support::{Chromium, Cluster};
+
+/// Returns a policy of about 100 kB, in which `group:dev` can reach this port.
+fn policy(port: u16) -> String {
+    let grant = |source: &str, port: u16| format!(r#"{{"src": ["{source}"], "dst": ["10.0.0.1"], "ip": ["{port}"]}},"#);
+    let mut lines = vec![r#"{"groups": {"group:dev": ["alice@"]}, "grants": ["#.to_owned()];
+    lines.extend((1..=400).flat_map(|port| [format!("// {}", "x".repeat(200)), grant("bob@", port)]));
+    lines.extend([grant("group:dev", port), "]}".to_owned()]);
+    lines.join("\n")
+}
+
+/// Returns the size of the responses about the policy since the previous call.
+async fn policy_bytes(browser: &Chromium) -> usize {
+    let script = "const all = performance.getEntriesByType('resource');
+        performance.clearResourceTimings();
+        return all.filter(({name}) => name.includes('/api/v1/policy')).reduce((sum, it) => sum + it.decodedBodySize, 0)";
+    browser.run(script).await.as_u64().expect("a number") as usize
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn person_and_group_pages_download_the_policy_once() {
+    let cluster = Cluster::start(1).await;
+    cluster.create_user(1, "alice");
+    cluster.create_user(1, "bob");
+    for port in 1..=22 {
+        cluster.set_policy(1, &policy(port));
+    }
+    let (browser, size) = (signed_in(&cluster, 1, "admin").await, policy(1).len());
+    for (port, page) in [(22, "#/users/1"), (23, "#/groups/group:dev")] {
+        policy_bytes(&browser).await;
+        open_page(&browser, page).await;
+        browser.shows("Show access history", PAGE_TIMEOUT).await;
+        let bytes = policy_bytes(&browser).await;
+        assert!((size..size * 3 / 2).contains(&bytes), "{page} loaded {bytes} bytes for a policy of {size}");
+
+        cluster.create_user(1, &format!("unrelated{port}"));
+        let checks = "performance.getEntriesByType('resource').filter(({name}) => name.endsWith('/api/v1/policy'))";
+        browser.until(&format!("{checks}.length >= 2"), PAGE_TIMEOUT).await;
+        browser.press("Show access history").await;
+        browser.shows(&format!("Lost group:dev → 10.0.0.1 ({})", port - 1), PAGE_TIMEOUT).await;
+        let bytes = policy_bytes(&browser).await;
+        assert!(bytes < size / 2, "{page} loaded {bytes} bytes for two reloads and the history");
+
+        cluster.set_policy(1, &policy(port + 1));
+        browser.shows(&format!("Gained group:dev → 10.0.0.1 ({})", port + 1), PAGE_TIMEOUT).await;
+    }
+}
