@@ -2,7 +2,7 @@
 //! and a cell with several values uses several lines. On a terminal, tables fit the window.
 //!
 //! Some values, such as names and descriptions, are untrusted. They are sanitized so that they can't break out of their
-//! line or column, or inject escape sequences.
+//! line or column, or inject escape sequences. Every cell is created here, which also bounds its width.
 
 mod fit;
 mod flow;
@@ -10,6 +10,15 @@ mod flow;
 pub(super) use fit::{Column, FittedTable, wrap};
 
 use unicode_width::UnicodeWidthStr;
+
+/// The maximum length of a value, in characters. Keys, URLs and error messages are shorter.
+const MAX_VALUE: usize = 500;
+/// The width up to which a piped column is padded, so that one long value doesn't lengthen every line.
+const MAX_PADDING: usize = 200;
+/// The maximum number of values in a cell on a terminal. Piped lists are complete, because scripts search them.
+const MAX_LISTED: usize = 50;
+/// Follows a value or a list that is incomplete.
+const SEE_JSON: &str = " (see -o json)";
 
 /// The properties of the output that a table's layout depends on.
 #[derive(Clone, Copy)]
@@ -19,7 +28,8 @@ pub(super) struct TableStyle {
     pub color: bool,
 }
 
-/// A table that always shows every value in full. See [`FittedTable`] for one that may omit some.
+/// A table that shows every column, and truncates only very long values and lists. See also [`FittedTable`].
+#[derive(Clone)]
 pub(super) struct Table {
     header: Vec<&'static str>,
     rows: Vec<Vec<Cell>>,
@@ -42,14 +52,14 @@ pub(super) enum Color {
 
 impl<T: Into<String>> From<T> for Cell {
     fn from(text: T) -> Self {
-        Self { lines: vec![sanitize(&text.into())], color: None }
+        Self { lines: vec![bounded(&text.into())], color: None }
     }
 }
 
 impl Cell {
     /// Creates a cell with each value on a separate line.
     pub(super) fn list(values: &[String]) -> Self {
-        Self { lines: values.iter().map(|value| sanitize(value)).collect(), color: None }
+        Self { lines: values.iter().map(|value| bounded(value)).collect(), color: None }
     }
 
     pub(super) fn colored(text: impl Into<String>, color: Color) -> Self {
@@ -76,8 +86,20 @@ impl Table {
     /// Returns the lines of the table. Each ends with a newline.
     pub(super) fn render(&self, style: TableStyle) -> String {
         match style.width {
-            Some(width) => flow::lines(self, width, style.color).join("\n") + "\n",
+            Some(width) => {
+                let mut table = self.clone();
+                table.limit_height(MAX_LISTED, SEE_JSON);
+                flow::lines(&table, width, style.color).join("\n") + "\n"
+            }
             None => self.piped(),
+        }
+    }
+
+    /// Replaces the end of each longer list with the number of omitted values, followed by `hint`.
+    fn limit_height(&mut self, max_lines: usize, hint: &str) {
+        for cell in self.rows.iter_mut().flatten().filter(|cell| cell.lines.len() > max_lines) {
+            let omitted = cell.lines.split_off(max_lines - 1).len();
+            cell.lines.push(format!("+{omitted} more{hint}"));
         }
     }
 
@@ -85,7 +107,7 @@ impl Table {
     pub(super) fn piped(&self) -> String {
         let width = |column: usize| {
             let cells = self.rows.iter().flat_map(|row| &row[column].lines).map(|line| line.width());
-            cells.chain([self.header[column].width()]).max().unwrap_or(0)
+            cells.filter(|width| *width <= MAX_PADDING).chain([self.header[column].width()]).max().unwrap_or(0)
         };
         let widths: Vec<usize> = (0..self.header.len()).map(width).collect();
         let header = self.header.iter().zip(&widths).map(|(name, width)| padded(name, *width));
@@ -109,6 +131,14 @@ impl Table {
 /// columns wide and others with no width.
 fn padded(text: &str, columns: usize) -> String {
     text.to_owned() + &" ".repeat(columns.saturating_sub(text.width()))
+}
+
+/// Sanitizes a value, and truncates it to [`MAX_VALUE`] characters.
+fn bounded(text: &str) -> String {
+    match text.char_indices().nth(MAX_VALUE) {
+        Some((end, _)) => format!("{}…{SEE_JSON}", sanitize(&text[..end])),
+        None => sanitize(text),
+    }
 }
 
 /// Replaces control characters and bidirectional formatting characters, which could manipulate the terminal.
@@ -155,6 +185,28 @@ mod tests {
         let mut table = Table::new(&["Name", "Result"]);
         table.row(vec!["a\n2 | b".into(), Cell::good("\x1b[2J\u{9b}\u{202e}\t", true)]);
         assert_eq!(table.piped(), "Name    | Result \na�2 | b | �[2J���\n");
+    }
+
+    #[test]
+    fn long_values_are_truncated_and_do_not_pad_other_rows() {
+        let (longest, too_long) = ("ü".repeat(MAX_VALUE), "ü".repeat(MAX_VALUE + 1));
+        let mut table = Table::new(&["Name", "ID"]);
+        table.row(vec!["a".into(), "1".into()]);
+        table.row(vec![longest.as_str().into(), "2".into()]);
+        table.row(vec![Cell::good(too_long.as_str(), true), "3".into()]);
+        table.row(vec![Cell::list(&[too_long]), "4".into()]);
+        let cut = format!("{longest}… (see -o json)");
+        assert_eq!(table.piped(), format!("Name | ID\na    | 1 \n{longest} | 2 \n{cut} | 3 \n{cut} | 4 \n"));
+    }
+
+    #[test]
+    fn long_lists_are_truncated_only_on_a_terminal() {
+        let routes: Vec<String> = (0..5000).map(|number| number.to_string()).collect();
+        let mut table = Table::new(&["Routes"]);
+        table.row(vec![Cell::list(&routes)]);
+        let shown = table.render(TableStyle { width: Some(80), color: false });
+        assert!(shown.ends_with("\n48\n+4951 more (see -o json)\n"), "{shown}");
+        assert_eq!(table.piped().lines().count(), 5001);
     }
 
     #[test]

@@ -9,7 +9,7 @@ pub(super) const GAP: usize = 2;
 /// The maximum height of a row, because an app connector can have thousands of routes.
 const MAX_LINES: usize = 4;
 
-/// A table that truncates values and hides columns to fit a terminal. It is complete when it is piped.
+/// A table that truncates values and hides columns to fit a terminal. When piped, it is a [`Table`].
 pub(in crate::cli) struct FittedTable {
     columns: &'static [Column],
     table: Table,
@@ -71,10 +71,7 @@ impl FittedTable {
     }
 
     fn fit(mut self, width: usize, color: bool, mut notes: Vec<String>) -> String {
-        for cell in self.table.rows.iter_mut().flatten().filter(|cell| cell.lines.len() > MAX_LINES) {
-            let omitted = cell.lines.split_off(MAX_LINES - 1).len();
-            cell.lines.push(format!("+{omitted} more"));
-        }
+        self.table.limit_height(MAX_LINES, "");
         let (slots, hidden) = self.layout(width);
         let mut lines = grid(&self.table, &slots, color);
         if !hidden.is_empty() {

@@ -2,6 +2,7 @@
 
 mod app_status;
 mod apps;
+mod audit;
 mod cluster;
 mod debug_bundle;
 mod errors;

@@ -184,3 +184,29 @@ async fn pages_do_not_overlap(browser: &Chromium) {
     browser.hides("Newer entries", PAGE_TIMEOUT).await;
     assert_eq!(guests().await, first);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn long_values_are_complete_only_in_the_details() {
+    let cluster = Cluster::start(1).await;
+    cluster.create_user(1, "alice");
+    let key = format!("hskey-authreq-{}", "a".repeat(24));
+    cluster.cli(1, &format!("debug create-node --user alice --name router --key {key}"));
+    cluster.cli(1, &format!("auth register --user alice --auth-id {key}"));
+    let browser = signed_in(&cluster, 1, "admin").await;
+    let changes = "const send = (method, path, body) => fetch(path, {method, body: JSON.stringify(body)});
+        const list = (length, item) => Array.from({length}, (_, n) => item(n));
+        const attributes = Object.fromEntries(list(50, (n) => [`custom:attribute${n}`, {value: 'v'.repeat(40)}]));
+        const batch = await send('PATCH', '/api/v2/tailnet/-/device-attributes', {nodes: {1: attributes}});
+        const routes = await send('POST', '/api/v1/node/1/approve_routes', {routes: list(200, (n) => `10.1.${n}.0/24`)});
+        return [batch.status, routes.status]";
+    assert_eq!(browser.run(changes).await, json!([200, 200]));
+
+    open_page(&browser, "#/audit").await;
+    browser.shows("posture attributes", PAGE_TIMEOUT).await;
+    let longest =
+        "return Math.max(...[...document.querySelectorAll('.audit-log li')].map((it) => it.innerText.length))";
+    let longest = browser.run(longest).await.as_u64().expect("a number");
+    assert!(longest < 1000, "an entry has {longest} characters");
+    browser.press("Details of entry").await;
+    browser.shows("10.1.199.0/24", PAGE_TIMEOUT).await;
+}

@@ -2,7 +2,7 @@
 
 import { h } from "../../ui/dom.js";
 import { localTime, targetLink } from "./links.js";
-import { wordingOf } from "./sentence.js";
+import { shorten, wordingOf } from "./sentence.js";
 
 /** @typedef {import("../../types").AuditRecord} AuditRecord */
 /** @typedef {import("../../types").Children} Children */
@@ -40,6 +40,9 @@ const SUMMARIZED =
 
 /** The end of a list or an item that the server truncated. */
 const TRUNCATED = "…";
+
+/** The number of a list's added or removed items to show outside an entry's details. */
+const MAX_ITEMS = 12;
 
 /** @param {unknown} value */
 const isBlank = (value) => value === null || value === "" || (typeof value === "object" && !Object.keys(value).length);
@@ -80,13 +83,14 @@ export const allChanges = ({ changes = [] }) =>
 /**
  * @param {AuditRecord} record
  * @param {Change[]} changes
+ * @param {boolean} [isComplete] Whether to show long values and lists in full.
  */
-export function changeList(record, changes) {
+export function changeList(record, changes, isComplete = false) {
   const rows = changes.map((change) => {
     const { target } = change;
     const isOther = target.includes(":") && target !== record.resource?.target;
     const name = h("dt", {}, isOther && [targetLink(record, target), " · "], label(change));
-    return h("div", {}, name, h("dd", {}, difference(record, change)));
+    return h("div", {}, name, h("dd", {}, difference(record, change, isComplete)));
   });
   return rows.length > 0 && h("dl", { class: "audit-changes" }, rows);
 }
@@ -103,12 +107,15 @@ function label({ target, field }) {
 /**
  * @param {AuditRecord} record
  * @param {Change} change
+ * @param {boolean} isComplete
  * @returns {Children}
  */
-function difference(record, change) {
+function difference(record, change, isComplete) {
   const { before, after } = change;
-  const mark = (/** @type {"ins" | "del"} */ tag, /** @type {unknown} */ value) =>
-    h(tag, { dir: "ltr" }, display(record, change, value));
+  const mark = (/** @type {"ins" | "del"} */ tag, /** @type {unknown} */ value) => {
+    const content = display(record, change, value);
+    return h(tag, { dir: "ltr" }, typeof content === "string" && !isComplete ? shorten(content) : content);
+  };
   if (!VERBATIM.includes(change.target) && typeof (after ?? before) === "boolean") {
     if (POSSESSION.test(change.field)) return after ? "added" : "removed";
     return after ? "yes" : before ? "no longer" : "no";
@@ -118,6 +125,7 @@ function difference(record, change) {
     /** @type {(verb: string, tag: "ins" | "del", items: Set<string>, others: Set<string>) => Children[]} */
     const only = (verb, tag, items, others) => {
       const shown = [...items].filter((item) => item.endsWith(TRUNCATED) || !others.has(item));
+      if (!isComplete && shown.length > MAX_ITEMS) shown.splice(MAX_ITEMS, Infinity, TRUNCATED);
       const marks = shown.map((item) => [" ", item === TRUNCATED ? "and more" : mark(tag, item)]);
       return marks.length ? [h("div", {}, verb, marks)] : [];
     };

@@ -7,6 +7,18 @@ import { subjectLink, valueLink } from "./links.js";
 
 /** @typedef {import("../../types").AuditRecord} AuditRecord */
 
+/** The number of characters of a value to show outside an entry's details. A batch can name thousands of items. */
+const MAX_VALUE = 300;
+
+/** @param {string} text */
+export function shorten(text) {
+  const characters = [...text];
+  return characters.length > MAX_VALUE ? `${characters.slice(0, MAX_VALUE).join("")}…` : text;
+}
+
+/** @param {import("./types").Part} part */
+const shortened = (part) => ({ ...part, text: shorten(part.text) });
+
 /**
  * Returns an entry's wording. During an upgrade, an older replica responds without one, so the entry is shown as stored.
  * @param {AuditRecord} record
@@ -32,7 +44,7 @@ export function wordingOf({ wording, by, action, subject, detail }) {
 export function auditSentence(record) {
   const { sentence, actorFilter } = wordingOf(record);
   const actor = { class: "audit-actor", dir: "ltr", href: href("audit", { by: actorFilter }), title: record.by };
-  const parts = sentence.map((part) => {
+  const parts = sentence.map(shortened).map((part) => {
     if (part.kind === "words") return part.text;
     if (part.kind === "subject") return subjectLink(record, part.text);
     if (part.kind !== "actor") return h("b", { dir: "ltr" }, valueLink(part));
@@ -47,7 +59,7 @@ export function auditSentence(record) {
  */
 export function auditNote(record) {
   const { note } = wordingOf(record);
-  return note.length ? note.map(valueLink) : null;
+  return note.length ? note.map(shortened).map(valueLink) : null;
 }
 
 /** @param {AuditRecord} record */

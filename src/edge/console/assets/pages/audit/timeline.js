@@ -71,7 +71,7 @@ function entry(record, focus) {
  */
 function showDetails(record) {
   const { id, time, by, from, action, subject, detail } = record;
-  const changes = changeList(record, allChanges(record));
+  const changes = changeList(record, allChanges(record), true);
   return dialog(`Audit log entry ${id}`, (close) => [
     definitions([
       ["Time", time],
