@@ -10,7 +10,7 @@ use rustls::ClientConfig;
 use rustls_pki_types::ServerName;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::net::UnixStream;
 use tokio::time::Instant;
@@ -31,11 +31,19 @@ pub(in crate::cli) struct Connector {
     program: String,
     insecure: bool,
     roots: Option<PathBuf>,
+    /// Shared by all connections, because creating it reads every trusted certificate.
+    tls: OnceLock<Arc<ClientConfig>>,
 }
 
 impl Connector {
     pub(super) fn new(program: &str, insecure: bool, roots: Option<&Path>) -> Self {
-        Self { is_configured: true, program: program.into(), insecure, roots: roots.map(Path::to_owned) }
+        Self {
+            is_configured: true,
+            program: program.into(),
+            insecure,
+            roots: roots.map(Path::to_owned),
+            tls: OnceLock::new(),
+        }
     }
 
     /// Connects to the socket. Retries until the timeout, because the server may just be starting.
@@ -86,12 +94,20 @@ impl Connector {
         }
         let name = ServerName::try_from(url.host.clone())
             .map_err(|error| RequestError::InvalidServerName { host: url.host.clone(), error })?;
-        let tls = tokio_rustls::TlsConnector::from(Arc::new(self.tls()?)).connect(name, stream).await;
+        let tls = tokio_rustls::TlsConnector::from(self.tls()?).connect(name, stream).await;
         let stream = tls.map_err(|error| RequestError::Tls { authority: url.authority.clone(), error })?;
         Ok(Box::new(stream))
     }
 
-    fn tls(&self) -> Result<ClientConfig, RequestError> {
+    fn tls(&self) -> Result<Arc<ClientConfig>, RequestError> {
+        if let Some(config) = self.tls.get() {
+            return Ok(config.clone());
+        }
+        let config = Arc::new(self.load_tls()?);
+        Ok(self.tls.get_or_init(|| config).clone())
+    }
+
+    fn load_tls(&self) -> Result<ClientConfig, RequestError> {
         if self.insecure {
             let mut config = TrustStore::default().client_config();
             let verifier = CertificateVerifier::new(config.crypto_provider(), |_, _| Ok(()));

@@ -22,6 +22,7 @@ mod secrets;
 mod servers;
 mod services;
 mod typos;
+mod update_client;
 
 use super::Serve;
 use super::invocation::execute;

@@ -10,16 +10,19 @@ use http::StatusCode;
 use quorumscale_api::route::V1;
 use quorumscale_api::types::{ClientUpdate, ClientUpdateStatus};
 use quorumscale_config::duration;
-use quorumscale_state::NodeId;
+use quorumscale_state::{NodeId, TailnetId};
 use quorumscale_tailcfg::one_line;
 use serde_json::{Value, json};
 use std::time::Duration;
 use tokio::time::Instant;
 
 /// Timeouts that exceed the time that the server waits for a node.
-const CHECK_TIMEOUT: Duration = Duration::from_secs(5);
+const CHECK_TIMEOUT: Duration = Duration::from_secs(10);
 const START_TIMEOUT: Duration = Duration::from_secs(20);
-const CONCURRENT_CHECKS: usize = 32;
+/// The check of an unresponsive node takes three seconds. The API runs 256 requests of one caller at a time.
+const CONCURRENT_CHECKS: usize = 250;
+/// All admins of a hosted tailnet share 16 requests over the network, and more would wait in a queue and time out.
+const CONCURRENT_HOSTED_CHECKS: usize = 12;
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// How long a client must be idle on its old version before its update counts as finished. On Windows, the installer
 /// keeps running after the client has stopped reporting an update.
@@ -60,8 +63,10 @@ impl Rollout {
 
     /// Marks the nodes that cannot be updated as skipped.
     pub async fn check(&self, report: &mut Report) -> Result<(), Error> {
+        let is_hosted = report.nodes.iter().any(|node| !TailnetId::of_node(node.id).is_default());
+        let limit = if is_hosted && !self.checks.is_local() { CONCURRENT_HOSTED_CHECKS } else { CONCURRENT_CHECKS };
         let checks = report.nodes.iter_mut().map(|node| self.check_node(node));
-        stream::iter(checks).buffer_unordered(CONCURRENT_CHECKS).try_collect().await
+        stream::iter(checks).buffer_unordered(limit).try_collect().await
     }
 
     async fn check_node(&self, node: &mut NodeReport) -> Result<(), Error> {
