@@ -6,6 +6,7 @@
 
 mod connect;
 mod download;
+mod effect;
 pub(super) mod error;
 mod paging;
 mod planned;
@@ -310,7 +311,7 @@ impl ApiRequest<'_> {
 
     /// Returns whether the request was a write that the server may have applied.
     fn may_be_applied(&self, failure: &NoResponse) -> bool {
-        self.method != Method::GET && failure.may_be_received
+        failure.may_be_received && effect::is_change(&self.method, self.path, self.body.as_deref())
     }
 }
 

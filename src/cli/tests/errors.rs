@@ -172,6 +172,29 @@ fn unanswered_write_warns_it_may_apply() {
 }
 
 #[test]
+fn only_unanswered_changes_warn_that_they_may_apply() {
+    // Closing the connection fails a request as a timeout does, but some of these commands wait for 30 seconds.
+    let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let url = format!("http://{}", listener.local_addr().unwrap());
+    let commands = [
+        ("policy explain alice@ tag:server:443", false),
+        ("policy who tag:server:443", false),
+        ("diagnose laptop server:443", false),
+        ("settings set oidc.allowed_domains example.com --dry-run", false),
+        ("settings import --dry-run", false),
+        ("users move-provider --from https://old.example.com --to https://id.example.com --dry-run", false),
+        ("settings import", true),
+        ("users create carol", true),
+    ];
+    std::thread::spawn(move || listener.incoming().take(commands.len()).for_each(drop));
+    for (line, is_change) in commands {
+        let Output { code, err, .. } = call(&format!("{line} --server {url} --api-key k")).run();
+        assert!(code == 1 && err.contains("connection") && !err.contains("cannot connect"), "{line}: {err}");
+        assert_eq!(err.contains("may still be applied"), is_change, "{line}: {err}");
+    }
+}
+
+#[test]
 fn unreadable_config_is_an_error() {
     let output = call("nodes list -c no/such.yaml").run();
     let start = "Error: loading configuration: reading no/such.yaml: No such file";
