@@ -129,6 +129,7 @@ impl JoinCheck {
             Some(ip) => [ip].into(),
             None => quorumscale_client_access::lookup(self.url.host().into()).await.unwrap_or_default(),
         };
+        let is_name_unknown = resolved.is_empty() && !quorumscale_dns::public_name::is_denied(self.url.host()).await;
         let attempts = resolved.iter().take(MAX_ADDRESSES);
         let attempts: Vec<_> =
             attempts.map(|ip| attempt(SocketAddr::new(*ip, self.url.port()), self.url.is_https())).collect();
@@ -143,6 +144,7 @@ impl JoinCheck {
         let mut round = Round {
             url: self.url.clone(),
             addresses,
+            is_name_unknown,
             own,
             owners,
             has_worked: self.passing.borrow().is_some(),

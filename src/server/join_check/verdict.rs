@@ -11,6 +11,8 @@ pub struct Round {
     pub url: ServerUrl,
     /// Empty if the name doesn't resolve.
     pub addresses: BTreeMap<IpAddr, Result<Trust, Failure>>,
+    /// Whether the name has no addresses only because no resolver has responded.
+    pub is_name_unknown: bool,
     /// The result at this replica's own listener.
     pub own: Result<Trust, Failure>,
     pub owners: BTreeMap<IpAddr, ReplicaId>,
@@ -45,6 +47,13 @@ impl Round {
                 Concern::JoinsFail,
                 format!("new and restarted clients cannot connect to {url}, because {reason}"),
             ));
+        }
+        if self.is_name_unknown && self.addresses.is_empty() {
+            let text = format!(
+                "cannot verify that clients can join at {url}, because the name does not resolve on any replica, and no \
+                 resolver confirms that it is missing. Check its DNS records and the replicas' resolvers"
+            );
+            return Some((Concern::JoinsUnverified, text));
         }
         let details = if details.is_empty() { "the name does not resolve".into() } else { details.join("; ") };
         let is_ours = |failure: &&Failure| !matches!(failure, Failure::Unreachable(_) | Failure::NoRoute);
@@ -109,18 +118,28 @@ mod tests {
     const PASSES: Result<Trust, Failure> = Ok(Trust::Trusted);
 
     /// Only the first address belongs to a replica.
-    fn verdict(results: &[Result<Trust, Failure>], has_worked: bool) -> Option<(Concern, String)> {
+    fn round(results: &[Result<Trust, Failure>], has_worked: bool) -> Round {
         let ip = |last: u8| IpAddr::from([192, 0, 2, last]);
         let (addresses, owners) = ((1..).map(ip).zip(results.to_vec()).collect(), [(ip(1), ReplicaId(1))].into());
         Round {
             url: "https://vpn.example.com".parse().unwrap(),
             addresses,
+            is_name_unknown: false,
             own: PASSES,
             owners,
             has_worked,
             order_failure: None,
         }
-        .verdict()
+    }
+
+    fn verdict(results: &[Result<Trust, Failure>], has_worked: bool) -> Option<(Concern, String)> {
+        round(results, has_worked).verdict()
+    }
+
+    #[test]
+    fn resolver_outage_is_not_a_missing_name() {
+        let (concern, text) = Round { is_name_unknown: true, ..round(&[], true) }.verdict().unwrap();
+        assert!(concern == Concern::JoinsUnverified && text.contains("resolvers"), "{text}");
     }
 
     #[test]
