@@ -184,10 +184,8 @@ load_headscale() {
 
 headscale() { "$headscale" -c "$work/headscale/config.yaml" "$@"; }
 
-# start_headscale DIR: starts an empty server. Like the replicas, it has a relay, MagicDNS and no policy.
-start_headscale() {
-  rm -rf "$1"
-  mkdir "$1"
+# write_headscale_configuration DIR: like the replicas, the server has a relay, MagicDNS and no policy.
+write_headscale_configuration() {
   cat >"$1/config.yaml" <<END
 server_url: http://127.0.77.1:8080
 listen_addr: 127.0.77.1:8080
@@ -212,6 +210,13 @@ derp:
     private_key_path: $1/derp.key
     automatically_add_embedded_derp_region: true
 END
+}
+
+# start_headscale DIR: starts an empty server.
+start_headscale() {
+  rm -rf "$1"
+  mkdir "$1"
+  write_headscale_configuration "$1"
   [ "$scheme" = http ] || enable_https "$1" "$1/config.yaml"
   "$headscale" -c "$1/config.yaml" serve >"$1/log" 2>&1 </dev/null &
   (wait_until "Headscale to start" is_headscale_ready) || die "$(tail -n 15 "$1/log")"
