@@ -97,6 +97,16 @@ async fn revoked_invitation_can_be_sent_again() {
     open_page(&browser, "#/users").await;
     browser.shows("Not signed up", PAGE_TIMEOUT).await;
     browser.press("Invite many").await;
+    for (pasted, error) in [
+        ("Emails, please invite\nann@example.com, bo@example.com", "Line 1 could be a title or headings"),
+        ("Ann\tann@example.com\tboss@example.com", "Line 1 has addresses in several columns"),
+        ("Name,Email,Manager\nBo,,boss@example.com", "Line 2 has no email address"),
+        ("Name,Email,Manager,Notes\nAnn,ann@example.com,,\nBo,,boss@example.com", "Line 3 has no email address"),
+    ] {
+        browser.fill("#field-emails", pasted).await;
+        browser.click("dialog[open] button.main").await;
+        browser.shows(error, PAGE_TIMEOUT).await;
+    }
     let pasted = "Ray, Bob <bob@exam\u{200b}ple.com>; \"Lee, Carol\" <carol@example.com>";
     browser.fill("#field-emails", pasted).await;
     browser.click("dialog[open] button.main").await;

@@ -2,7 +2,8 @@
 
 import { visible } from "../../ui/text.js";
 
-const ADDRESS = /^[\p{L}\p{M}\p{N}!#$%&'*+/=?^_`{|}~.-]+@[\p{L}\p{M}\p{N}_-]+(?:\.[\p{L}\p{M}\p{N}_-]+)+$/u;
+/** Omits `/` and `=`, which in pasted text are more likely to belong to a link or a label than to an address. */
+const ADDRESS = /^[\p{L}\p{M}\p{N}!#$%&'*+?^_{}~.-]+@[\p{L}\p{M}\p{N}_-]+(?:\.[\p{L}\p{M}\p{N}_-]+)+$/u;
 /** A name that looks like an address, in front of the real one: `"ann@old.example" <ann@example.com>`. */
 const ADDRESS_AS_NAME = /(?:"[^"\n]*"|[^\s,;<>"]*@[^\s,;<>"]*) *(?=<[^<>\n]*@)/g;
 /** Matches an address whose `@` is missing, or is written as a word. */
@@ -25,10 +26,13 @@ export function parseAddresses(text) {
   const addresses = rows.flatMap((cells, index) => {
     const line = lines[index] ?? "";
     // An unquoted comma in a name shifts the columns.
-    const isAligned = cells.length === rows[heading]?.length || cells.filter(hasAt).length > 1;
-    const relevant = column !== undefined && isAligned ? cells.slice(column, column + 1) : cells;
+    const isAligned = column !== undefined && cells.length <= (rows[heading]?.length ?? 0);
+    const relevant = isAligned ? cells.slice(column, column + 1) : cells;
     // Another column can have a company's domain.
     const isTableRow = hasAt(line) && line.includes("\t");
+    const hasColumns = column !== undefined || (isTableRow && cells.some((cell) => cell && !hasAt(cell)));
+    if (hasColumns && new Set(relevant.filter(hasAt)).size > 1)
+      throw new Error(`Line ${index + 1} has addresses in several columns. Paste only the addresses to invite.`);
     const found = relevant.filter((cell) => !isTableRow || hasAt(cell)).flatMap((cell) => addressesIn(cell, index + 1));
     // A mail program can break a line between a name and its address.
     const continues = /^[^<>@]*</.test(lines[index + 1] ?? "") && lines[index - 1]?.includes("<");
@@ -61,10 +65,15 @@ function cellsOf(line, separators) {
 function addressColumn(rows, heading) {
   const headings = rows[heading] ?? [];
   const candidates = headings.filter((cell, n) => isHeading(cell) && rows.some((row) => hasAt(row[n] ?? "")));
-  const plain = candidates.filter((cell) => PLAIN_HEADING.test(cell));
+  const plain = headings.filter((cell) => PLAIN_HEADING.test(cell));
   const [only, other] = plain.length ? plain : candidates;
   if (other) throw new Error(`Line ${heading + 1} has the columns "${only}" and "${other}". Paste only one of them.`);
-  return only && headings.filter(Boolean).length > 1 ? headings.indexOf(only) : undefined;
+  if (!only || headings.filter(Boolean).length < 2) return undefined;
+  // A title with a comma above a list of addresses looks like two headings.
+  const data = rows.slice(heading + 1).map((row) => row.filter(Boolean));
+  if (!plain.length && data.every((row) => row.every(hasAt)) && data.some((row) => row.length > 1))
+    throw new Error(`Line ${heading + 1} could be a title or headings. Paste only the addresses to invite.`);
+  return headings.indexOf(only);
 }
 
 /**
@@ -76,7 +85,7 @@ function addressesIn(cell, line) {
   const text = /^".*"$/.test(cell) ? cell.slice(1, -1).replaceAll('""', '"') : cell;
   const words = text
     .replace(ADDRESS_AS_NAME, " ")
-    .split(/[\s,;:<>()[\]"“”]+/)
+    .split(/[\s,;:<>()[\]"“”|`•，、；]+/)
     .map((word) => word.replace(/^'(.*)'$/, "$1").replace(/\.$/, ""));
   const invalid = words.some(hasAt)
     ? words.find((word) => hasAt(word) && !ADDRESS.test(word))
