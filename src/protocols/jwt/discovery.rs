@@ -75,10 +75,11 @@ pub fn url<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Uri, D::Error> 
 /// Repeats a refusal without a request for as long as its `Retry-After` asks.
 async fn get(http: &HttpClient, endpoint: &'static str, url: &Uri) -> Result<Bytes, FetchError> {
     let refused = |refusal| FetchError::Status { endpoint, url: url.to_string(), refusal };
-    holds::check(url).map_err(refused)?;
+    let service = (http.scope(), url);
+    holds::check(service).map_err(refused)?;
     let reply = http.ask(HttpRequest { url, authorization: None, form: None }).await?;
     if !reply.status.is_success() {
-        return Err(refused(holds::record(url, reply.refusal())));
+        return Err(refused(holds::record(service, reply.refusal())));
     }
     Ok(reply.body)
 }

@@ -228,7 +228,7 @@ impl S3Client {
     /// Sends a request, and returns the response if it reports success.
     async fn send(&self, method: Method, url: &str, body: Option<Payload>) -> Result<StreamingResponse, Cause> {
         // Backups, the archive and log streams each have their own clients and retry loops.
-        let account = (&self.service, self.bucket.name(), self.identity.secret());
+        let account = (self.http.scope(), &self.service, self.bucket.name(), self.identity.secret());
         holds::check(account).map_err(|refusal| Cause::refused(refusal, &[]))?;
         let mut request = Request::builder().method(method).uri(url);
         if let Some(Payload { size, md5, .. }) = &body {

@@ -227,16 +227,23 @@ impl HttpClient {
         Self { tls, limits, guard: Some(guard), proxies: Proxies::from_env(), is_gated: true, is_tracked: true }
     }
 
+    /// Returns a value to include in the key of a [hold](holds). A hold repeats a response, which a client must not
+    /// see if its guard would have refused the request.
+    pub fn scope(&self) -> Option<(u8, Option<usize>)> {
+        self.guard.as_ref().map(Outbound::scope)
+    }
+
     /// Sends a GET request and returns the response body. Any status other than 200 is an error, which is
     /// repeated without a request for as long as its `Retry-After` asks.
     pub async fn get(&self, url: &str) -> Result<Bytes, RequestError> {
         let url: Uri = url.parse().map_err(RequestError::InvalidUrl)?;
-        holds::check(&url)?;
+        let service = (self.scope(), &url);
+        holds::check(service)?;
         let request = request(&HttpRequest { url: &url, authorization: None, form: None })?;
         let (head, body) = self.fetch(request).await?.into_parts();
         match head.status {
             StatusCode::OK => Ok(body),
-            _ => Err(holds::record(&url, Refusal::of(&head, &body)).into()),
+            _ => Err(holds::record(service, Refusal::of(&head, &body)).into()),
         }
     }
 

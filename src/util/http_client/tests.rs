@@ -145,6 +145,20 @@ async fn get_sends_no_request_while_the_server_asks_to_wait() {
 }
 
 #[tokio::test]
+async fn hosted_tailnet_does_not_get_the_held_response_of_another_client() {
+    let server = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let url = format!("http://{}/held", server.local_addr().unwrap());
+    let own = Outbound::allowing_loopback();
+    let hosted = own.public_only(Default::default()).client(LIMITS).without_proxy();
+    let own = own.client(LIMITS).without_proxy();
+    let response = "503 Busy\r\nretry-after: 1800\r\ncontent-length: 6\r\n\r\nbackup";
+    let (first, _) = tokio::join!(own.get(&url), answer_next(&server, response));
+    assert!(matches!(first, Err(RequestError::Status(_))), "{first:?}");
+    let second = hosted.get(&url).await;
+    assert!(matches!(second, Err(RequestError::Restricted(_))), "{second:?}");
+}
+
+#[tokio::test]
 async fn all_proxy_may_name_a_socks_server() {
     let (client, proxy) = proxied(TrustStore::default()).await;
     let url = format!("socks5h://{}", proxy.local_addr().unwrap());

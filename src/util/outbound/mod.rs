@@ -111,6 +111,11 @@ impl Outbound {
         Self { allowed, reach: Reach::Public, tls: self.tls.clone(), connections }
     }
 
+    /// Returns a value that differs between guards that permit different addresses, and between hosted tailnets.
+    pub(crate) fn scope(&self) -> (u8, Option<usize>) {
+        (self.reach as u8, self.connections.as_ref().map(|shared| std::sync::Arc::as_ptr(shared).addr()))
+    }
+
     /// Waits until another connection may be opened. Keep the result for as long as it is open.
     pub(crate) async fn reserve(&self) -> Option<OwnedSemaphorePermit> {
         self.connections.clone()?.acquire_owned().await.ok()
