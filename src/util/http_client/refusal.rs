@@ -71,10 +71,15 @@ impl RequestSecrets {
     pub fn of<B>(request: &Request<B>) -> Self {
         let (mut secrets, url) = (Self::default(), request.uri());
         let target = url.path_and_query().map_or("", |target| target.as_str());
-        let keys = target.split(['/', '?', '&', '=']).filter(|part| redact::is_key(part) || part.len() >= MIN_KEY);
+        // A key of the form ID:SECRET may be repeated in parts.
+        let parts = target.split(['/', '?', '&', '=']).chain(target.split(['/', '?', '&', '=', ':']));
+        let keys = parts.filter(|part| redact::is_key(part) || part.len() >= MIN_KEY);
         for part in [target, url.path()].into_iter().filter(|path| path.len() > 1).chain(keys) {
             secrets.add_encoded(part);
+            // Some routers ignore case, and report the path in lowercase.
+            secrets.add_encoded(&part.to_ascii_lowercase());
         }
+        secrets.add_form(url.query().unwrap_or_default().as_bytes());
         if let Some(value) = request.headers().get(header::AUTHORIZATION).and_then(|value| value.to_str().ok()) {
             let (scheme, credential) = value.split_once(' ').unwrap_or(("", value));
             secrets.add(credential);
@@ -105,5 +110,19 @@ impl RequestSecrets {
         if !text.is_empty() && !self.0.iter().any(|known| **known == text) {
             self.0.push(Sensitive::new(text.into()));
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn parts_of_a_url_are_secret_in_the_forms_that_servers_repeat() {
+        let request = Request::post("/bot7:AAHfiqksKZ8WmR2z/send?token=swordfish&mode=html").body(()).unwrap();
+        let (mut head, ()) = http::Response::new(()).into_parts();
+        head.extensions.insert(RequestSecrets::of(&request));
+        let refusal = Refusal::of(&head, b"no html for AAHfiqksKZ8WmR2z aahfiqkskz8wmr2z swordfish");
+        assert_eq!(refusal.reason, "no html for * * *".replace('*', redact::REDACTED));
     }
 }
