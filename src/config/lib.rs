@@ -199,13 +199,15 @@ pub struct Dns {
     pub authoritative: Option<Authoritative>,
     /// The program that publishes responses to ACME challenges on other name servers.
     pub challenge_command: Option<PathBuf>,
+    /// How the records of `challenge_command` are verified.
+    pub command_propagation: quorumscale_dns::propagation::Propagation,
     /// The name server that accepts challenge responses through dynamic updates.
     pub rfc2136: Option<quorumscale_dns::update::UpdateServer>,
 }
 
 quorumscale_util::redacted_debug!(Dns: magic_dns, base_domain, override_local_dns, nameservers, split,
     used_with_exit_node, search_domains, extra_records, extra_records_path, authoritative, challenge_command,
-    rfc2136);
+    command_propagation, rfc2136);
 
 /// The `dns.authoritative` section.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -240,7 +242,7 @@ impl Dns {
             extra_records: self.extra_records.clone(),
             certificates: match (&self.authoritative, &self.challenge_command) {
                 (Some(_), _) => Certificates::NameServer,
-                (None, Some(program)) => Certificates::Command(program.clone()),
+                (None, Some(program)) => Certificates::Command(program.clone(), self.command_propagation.clone()),
                 (None, None) => self.rfc2136.clone().map_or(Certificates::Nowhere, Certificates::Update),
             },
         }

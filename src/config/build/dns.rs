@@ -27,6 +27,10 @@ pub(super) fn dns(reader: &mut Reader, server_url: &ServerUrl) -> Dns {
     let used_with_exit_node = used_with_exit_node(reader, &nameservers, &split);
     let authoritative = authoritative(reader, server_url, &base_domain);
     let challenge_command = challenge_command(reader, &base_domain, authoritative.is_some());
+    let command_propagation = match &challenge_command {
+        Some(_) => reader.leniently(|reader| Some(super::https::propagation(reader))).unwrap_or_default(),
+        None => Default::default(),
+    };
     let rfc2136 = rfc2136::update_server(reader, &base_domain);
     match &rfc2136 {
         Some(update) if authoritative.is_some() || challenge_command.is_some() => {
@@ -49,6 +53,7 @@ pub(super) fn dns(reader: &mut Reader, server_url: &ServerUrl) -> Dns {
         extra_records_path,
         authoritative,
         challenge_command,
+        command_propagation,
         rfc2136,
     };
     if let Some(warning) = dns.settings().unasked_records("dns.extra_records") {

@@ -72,7 +72,7 @@ pub enum Certificates {
     /// On an external name server, through dynamic updates.
     Update(update::UpdateServer),
     /// On external name servers, by running the given program.
-    Command(PathBuf),
+    Command(PathBuf, propagation::Propagation),
     /// At the provider in `dns.challenge.provider`.
     Provider,
 }

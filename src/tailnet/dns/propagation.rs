@@ -17,6 +17,9 @@ const RECHECK: Duration = Duration::from_secs(5 * 60);
 /// The bounds of the delay before lagging secondaries are reminded.
 const FIRST_REMINDER: Duration = Duration::from_secs(10);
 const MAX_REMINDER: Duration = Duration::from_secs(60 * 60);
+/// The longest chain of CNAME records that is followed.
+const MAX_ALIASES: usize = 4;
+const CHECK_TRANSFERS: &str = "check the zone's transfers, and that its NS records name this provider";
 
 /// `dns.challenge.propagation_timeout` and `dns.challenge.resolvers`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -30,11 +33,11 @@ pub struct Propagation {
 /// A name server doesn't have a change that the provider has accepted.
 #[derive(Debug, thiserror::Error)]
 #[error(
-    "check the zone's transfers, and that its NS records name this provider (the change to {name} was accepted, but the \
-     name server {server} {found}{})",
+    "{remedy} (the change to {name} was accepted, but the name server {server} {found}{})",
     .reminder_failure.as_ref().map(|it| format!("; cannot notify the secondaries: {it}")).unwrap_or_default()
 )]
 pub struct NotVisible {
+    remedy: &'static str,
     name: String,
     server: IpAddr,
     found: String,
@@ -50,12 +53,32 @@ impl Propagation {
         blind_wait: Duration,
         provider: Option<&DnsProvider>,
     ) -> Result<bool, NotVisible> {
+        self.poll(name, value, blind_wait, provider, 0).await
+    }
+
+    /// Waits for a TXT record that another program has published, possibly at the target of a CNAME record. That
+    /// program's success is all there is to go by if no name server responds. The error begins with `remedy`.
+    pub async fn wait_through_aliases(&self, name: &str, value: &str, remedy: &'static str) -> Result<(), NotVisible> {
+        let result = self.poll(name, value, Duration::ZERO, None, MAX_ALIASES).await;
+        result.map(drop).map_err(|error| NotVisible { remedy, ..error })
+    }
+
+    async fn poll(
+        &self,
+        name: &str,
+        value: &str,
+        blind_wait: Duration,
+        provider: Option<&DnsProvider>,
+        max_aliases: usize,
+    ) -> Result<bool, NotVisible> {
         if self.timeout.is_zero() {
             return Ok(true);
         }
-        let expected = Expected { name: name.into(), content: Content::Text(value.into()) };
         let (started, mut reminders, mut stale) = (Instant::now(), Reminders::new(), None);
         loop {
+            // A wildcard's CNAME record applies only until the name has records of its own.
+            let target = end_of_aliases(name, max_aliases, &self.resolvers).await;
+            let expected = Expected { name: target, content: Content::Text(value.into()) };
             match look(&expected, &self.resolvers).await {
                 Sighting::Everywhere => return Ok(true),
                 Sighting::Stale { server, found } => stale = Some(reminders.send(provider, name, server, found).await),
@@ -70,6 +93,16 @@ impl Propagation {
             sleep(POLL_INTERVAL).await;
         }
     }
+}
+
+async fn end_of_aliases(name: &str, limit: usize, resolvers: &[SocketAddr]) -> String {
+    let mut name = name.to_owned();
+    for _ in 0..limit {
+        let Some(readers) = Readers::of(&name, resolvers).await else { break };
+        let Some(Some(target)) = readers.alias().await else { break };
+        name = target;
+    }
+    name
 }
 
 async fn look(expected: &Expected, resolvers: &[SocketAddr]) -> Sighting {
@@ -184,6 +217,42 @@ impl Reminders {
             self.next = Instant::now() + self.backoff.next_delay(requested);
             self.failure = error.map(|error| error.to_string());
         }
-        NotVisible { name: name.into(), server, found, reminder_failure: self.failure.clone() }
+        NotVisible { remedy: CHECK_TRANSFERS, name: name.into(), server, found, reminder_failure: self.failure.clone() }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use tokio::net::UdpSocket;
+
+    /// Serves a CNAME record from each challenge to `t.test`, which has the TXT record `v`.
+    async fn serve(socket: &UdpSocket) {
+        let mut query = [0_u8; 512];
+        while let Ok((_, client)) = socket.recv_from(&mut query).await {
+            let end = 12 + query[12..].iter().position(|byte| *byte == 0).unwrap();
+            let (kind, data): (u8, &[u8]) =
+                if query[13] == b'_' { (5, b"\x01t\x04test\0".as_slice()) } else { (16, b"\x01v".as_slice()) };
+            let mut response = vec![query[0], query[1], 0x84, 0, 0, 1, 0, 1, 0, 0, 0, 0];
+            response.extend_from_slice(&query[12..end + 5]);
+            response.extend_from_slice(&[0xc0, 12, 0, kind, 0, 1, 0, 0, 0, 0, 0, u8::try_from(data.len()).unwrap()]);
+            response.extend_from_slice(data);
+            socket.send_to(&response, client).await.unwrap();
+        }
+    }
+
+    #[tokio::test]
+    async fn record_of_another_program_is_verified_behind_its_alias() {
+        let socket = UdpSocket::bind("127.0.0.1:0").await.unwrap();
+        let resolvers = vec![socket.local_addr().unwrap()];
+        let propagation = Propagation { timeout: Duration::from_millis(1), resolvers };
+        let check = async {
+            propagation.wait_through_aliases("_acme-challenge.a.test", "v", "fix it").await.unwrap();
+            propagation.wait_through_aliases("_acme-challenge.a.test", "w", "fix it").await.unwrap_err().to_string()
+        };
+        tokio::select! {
+            error = check => assert!(error.starts_with("fix it") && error.contains("lacks the TXT"), "{error}"),
+            () = serve(&socket) => panic!("the server stopped"),
+        }
     }
 }

@@ -97,7 +97,11 @@ impl DnsProvider {
 
     /// Waits until a CA would find a TXT record.
     pub async fn wait_for(&self, name: &str, value: &str) -> Result<(), ProviderError> {
-        if !self.is_acme_dns() && !self.propagation.wait_for(name, value, BLIND_WAIT, Some(self)).await? {
+        if self.is_acme_dns() {
+            let remedy = "check that a CNAME record leads to the acme-dns registration";
+            return Ok(self.propagation.wait_through_aliases(name, value, remedy).await?);
+        }
+        if !self.propagation.wait_for(name, value, BLIND_WAIT, Some(self)).await? {
             tracing::warn!(
                 name,
                 "no name server has confirmed the challenge: open port 53, or set dns.challenge.resolvers"
@@ -144,7 +148,6 @@ impl DnsProvider {
         }
     }
 
-    /// acme-dns is its own name server, so its records need no time to spread.
     fn is_acme_dns(&self) -> bool {
         matches!(self.backend, Backend::Api(Api { account: Account::AcmeDns(_), .. }))
     }

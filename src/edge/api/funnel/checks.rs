@@ -81,7 +81,7 @@ fn dns(view: &View, local: &LocalDns) -> Finding {
             Missing,
             format!("Run \"quorumscale funnel enable --domain {domain}\", and delegate {domain} to the replicas."),
         ),
-        (Certificates::Update(_) | Certificates::Command(_) | Certificates::Provider, _) => {
+        (Certificates::Update(_) | Certificates::Command(..) | Certificates::Provider, _) => {
             let addresses: Vec<_> = view.funnel_addresses().iter().map(ToString::to_string).collect();
             let target = if addresses.is_empty() { "the replicas".into() } else { addresses.join(", ") };
             (Unverified, format!("Your own name servers must resolve each public node's name in {domain} to {target}."))

@@ -86,7 +86,7 @@ async fn dns_check_follows_the_configuration() {
             "dns.authoritative.resolvers.",
         ),
         (Certificates::NameServer, None, "ok", "serve the zone"),
-        (Certificates::Command("/bin/true".into()), None, "unverified", "to 192.0.2.1."),
+        (Certificates::Command("/bin/true".into(), Default::default()), None, "unverified", "to 192.0.2.1."),
     ] {
         let local = LocalSettings {
             dns: watch::channel(Arc::new(DnsSettings { certificates, ..DnsSettings::default() })).1,

@@ -424,7 +424,7 @@ async fn slow_update_keeps_another_hosts_challenge() {
     let router = certificates(
         &world.cluster,
         Default::default(),
-        Certificates::Command(file("publish")).into(),
+        Certificates::Command(file("publish"), Default::default()).into(),
         Default::default(),
         Default::default(),
     );
@@ -568,7 +568,7 @@ async fn canceled_requests_start_no_extra_programs() {
     let router = certificates(
         &world.cluster,
         Default::default(),
-        Certificates::Command(program).into(),
+        Certificates::Command(program, Default::default()).into(),
         Default::default(),
         Default::default(),
     );

@@ -89,7 +89,7 @@ pub fn status(options: &Options, local: Option<&LocalSettings>) -> HttpsStatus {
         Certificates::Nowhere => "",
         Certificates::NameServer => REPLICAS,
         Certificates::Update(_) => "rfc2136",
-        Certificates::Command(_) => "external",
+        Certificates::Command(..) => "external",
         Certificates::Provider => config.provider_for_nodes().map_or("external", |provider| provider.name),
     };
     let concerns = [Concern::Delegation, Concern::NameServer, Concern::DnsProvider];

@@ -73,7 +73,7 @@ impl Setup {
         }
         match options.settings.config(view).dns_settings().certificates {
             Certificates::Nowhere if self.sets_up_dns() => values.push(("dns.authoritative.automatic", json!(true))),
-            Certificates::Update(_) | Certificates::Command(_) | Certificates::Provider
+            Certificates::Update(_) | Certificates::Command(..) | Certificates::Provider
                 if !self.name_servers.is_empty() =>
             {
                 return Err(OperationError::conflict(

@@ -112,7 +112,12 @@ impl Publisher {
         task.await.map_err(|_| SetDnsError::Interrupted)??;
         match (self.provider.get(), self.certificates.get()) {
             (Some(provider), _) => provider.wait_for(&record.name, &request.value).await?,
-            (None, Certificates::Command(_) | Certificates::Provider) => {}
+            (None, Certificates::Provider) => {}
+            (None, Certificates::Command(_, propagation)) => {
+                let remedy = "check dns.challenge_command and the zone's transfers";
+                let visible = propagation.wait_through_aliases(&record.name, &request.value, remedy).await;
+                visible.map_err(ProviderError::from)?
+            }
             (None, Certificates::Update(server)) => {
                 server.wait_for(&record.name, &request.value).await.map_err(ProviderError::from)?
             }
@@ -136,7 +141,7 @@ impl Publisher {
         for _ in 0..MAX_UPDATES {
             match (self.provider.get(), self.certificates.get()) {
                 (Some(provider), _) => provider.replace(&record.name, "TXT", &values).await?,
-                (None, Certificates::Command(program)) => publish(&program, &record.name, values.clone()).await?,
+                (None, Certificates::Command(program, _)) => publish(&program, &record.name, values.clone()).await?,
                 (None, Certificates::Update(server)) => server.replace_texts(&record.name, &values).await?,
                 (None, Certificates::Provider) => return Err(SetDnsError::ProviderChanged),
                 (None, Certificates::NameServer | Certificates::Nowhere) => break,
