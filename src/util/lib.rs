@@ -1,5 +1,6 @@
 //! Small building blocks that don't depend on the rest of Quorumscale.
 
+pub mod address;
 pub mod backoff;
 pub mod batcher;
 pub mod boxed;

@@ -65,10 +65,8 @@ pub(super) fn derp(reader: &mut Reader, defaults: &RelayDefaults<'_>) -> Derp {
 
 fn urls(reader: &mut Reader) -> Vec<String> {
     let all = reader.list("derp.urls");
-    let (valid, invalid): (Vec<_>, Vec<_>) = all.into_iter().partition(|url| {
-        let rest = url.strip_prefix("https://").or_else(|| url.strip_prefix("http://"));
-        rest.is_some_and(|rest| !rest.is_empty() && !rest.starts_with('/') && !rest.contains(' '))
-    });
+    let (valid, invalid): (Vec<_>, Vec<_>) =
+        all.into_iter().partition(|url| quorumscale_util::address::url(url).is_ok());
     // Like Headscale, skip invalid URLs instead of refusing to start.
     invalid.iter().for_each(|url| {
         reader.ignore_item(format!("derp.urls {url:?} is not a URL that starts with http:// or https://"))

@@ -244,7 +244,7 @@ fn used_with_exit_node(reader: &mut Reader, global: &[String], split: &[(String,
 
 /// Returns true for the addresses that the API accepts, and for the `http://` URL of a resolver on a node.
 fn is_server(text: &str) -> bool {
-    is_nameserver(text) || text.strip_prefix("http://").is_some_and(|rest| !rest.is_empty() && !rest.starts_with('/'))
+    is_nameserver(text) || text.strip_prefix("http://").is_some_and(|rest| is_nameserver(&format!("https://{rest}")))
 }
 
 fn split(reader: &mut Reader) -> Vec<(String, Vec<String>)> {
@@ -330,11 +330,7 @@ fn suffix(reader: &mut Reader, key: &str, text: &str) -> Option<String> {
 
 /// Returns true if `text` is a valid domain name without a trailing dot.
 fn is_domain(text: &str) -> bool {
-    let is_label = |label: &str| {
-        let plain = label.bytes().all(|b| b.is_ascii_alphanumeric() || b == b'-' || b == b'_');
-        plain && !label.is_empty() && label.len() <= 63 && !label.starts_with('-') && !label.ends_with('-')
-    };
-    text.len() <= 253 && text.split('.').all(is_label)
+    !text.ends_with('.') && text.parse::<quorumscale_state::DnsName>().is_ok()
 }
 
 /// Lowercases a domain name and strips the trailing dot.

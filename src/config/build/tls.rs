@@ -98,8 +98,7 @@ fn files(reader: &mut Reader) -> Option<TlsFiles> {
 fn directory(reader: &mut Reader) -> String {
     const KEY: &str = "acme_url";
     let url = reader.text_or_default(KEY);
-    let uri: Option<http::Uri> = url.parse().ok();
-    if uri.is_none_or(|uri| uri.scheme_str() != Some("https") || uri.host().is_none()) {
+    if !quorumscale_util::address::url(&url).is_ok_and(|uri| uri.scheme_str() == Some("https")) {
         reader.problem(
             KEY,
             &url,

@@ -6,6 +6,7 @@
 use super::DefaultValue::{Derived, Unset, Value};
 use super::declaration::declare;
 use quorumscale_state::{LOGINS_BOUND, LOGINS_PER_SOURCE_BOUND};
+use quorumscale_util::address::is_host;
 
 /// The kernel's length limit for network interface names.
 const MAX_INTERFACE_NAME: usize = 15;
@@ -393,11 +394,6 @@ declare! {
     CLI_JSON_AS_OF: Text = "cli.json_as_of", Value("0.30"),
         "The Headscale version whose \"-o json\" format to use: 0.29 or 0.30. The 0.29 format has snake_case field \
          names, and numeric IDs and timestamps.";
-}
-
-fn is_host(text: &str) -> bool {
-    text.parse::<std::net::IpAddr>().is_ok()
-        || !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._".contains(&byte))
 }
 
 fn is_interface(name: &str) -> bool {

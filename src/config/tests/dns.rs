@@ -26,7 +26,7 @@ fn name_servers_may_have_ports() {
 
 #[test]
 fn invalid_name_servers_are_reported() {
-    for server in ["10.0.0.1:0", "10.0.0.1:70000", "dns.example.com:53"] {
+    for server in ["10.0.0.1:0", "10.0.0.1:70000", "dns.example.com:53", "http://?", "http://a\"b"] {
         let text = format!("dns: {{nameservers: {{global: ['{server}']}}}}");
         assert!(loaded(&text).dns.nameservers.is_empty(), "{server}");
         let expected = format!("{server:?} is not a name server address (IP, IP:PORT or an https:// URL)");

@@ -14,6 +14,7 @@
 //! |---|---|
 //! | `regionid` differs from the region's key | The region's key is used as its ID. |
 //! | Invalid `ipv4`, `ipv6` or `stunport` | The invalid address is not used. An invalid port disables STUN for the relay node. |
+//! | A region ID above 65535, or a `hostname` with a scheme or a port | The value is kept, but clients may be unable to use the relay. |
 //! | Missing `hostname`, or invalid `derpport` | The relay node is ignored. |
 //! | A region has no usable nodes | The region is removed. If no region is left, the last valid map from that file or URL stays in effect. |
 
@@ -60,6 +61,8 @@ pub enum Mistake {
     RegionIdMismatch { region: u32, found: u32 },
     #[error("region {0} has no nodes; add a node, or set the region to null to remove it")]
     EmptyRegion(u32),
+    #[error("region {0}: ID must be between 1 and 65535")]
+    LargeRegionId(u32),
     #[error("region {region}: node {name:?}: {error}")]
     Node { region: u32, name: String, error: NodeError },
 }
@@ -69,6 +72,8 @@ pub enum Mistake {
 pub enum NodeError {
     #[error("hostname is required")]
     MissingHostname,
+    #[error("invalid hostname {0:?}: must be a DNS name or an IP address, without a scheme or a port")]
+    InvalidHostname(String),
     #[error("RegionID {0} does not match the enclosing region")]
     RegionIdMismatch(u32),
     #[error("invalid IPv4 {0:?}: must be an IPv4 address, \"none\" or empty")]
@@ -89,6 +94,9 @@ impl Mistake {
                 "using the region's key"
             }
             Self::EmptyRegion(_) => "the region is removed",
+            Self::LargeRegionId(_) | Self::Node { error: NodeError::InvalidHostname(_), .. } => {
+                "clients may be unable to use the relay"
+            }
             Self::Node { error: NodeError::MissingHostname | NodeError::InvalidDerpPort(_), .. } => {
                 "the node is ignored"
             }
@@ -217,6 +225,10 @@ fn check_region(id: u32, raw: RawRegion, mistakes: &mut Vec<Mistake>) -> Option<
     if raw.regionid != 0 && raw.regionid != id {
         mistakes.push(Mistake::RegionIdMismatch { region: id, found: raw.regionid });
     }
+    // Clients use the ID as a port number.
+    if u16::try_from(id).is_err() {
+        mistakes.push(Mistake::LargeRegionId(id));
+    }
     Some(DerpRegion {
         region_id: id,
         region_code: raw.regioncode,
@@ -238,6 +250,9 @@ fn check_node(region: u32, mut raw: RawNode, mistakes: &mut Vec<Mistake>) -> Opt
     if raw.hostname.is_empty() && !(raw.stunonly && has_address) {
         report(NodeError::MissingHostname);
         return None;
+    }
+    if !raw.hostname.is_empty() && !quorumscale_util::address::is_host(&raw.hostname) {
+        report(NodeError::InvalidHostname(raw.hostname.clone()));
     }
     let derp_port = u16::try_from(raw.derpport).map_err(|_| report(NodeError::InvalidDerpPort(raw.derpport))).ok()?;
     if raw.regionid != 0 && raw.regionid != region {
@@ -311,6 +326,15 @@ fn integer(field: &str, value: &Value) -> Result<i64, ParseError> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn values_that_the_policy_refuses_are_mistakes() {
+        for (id, host) in [(70_000, "a.example"), (900, "https://a.example"), (900, "a.example:443"), (900, "a b")] {
+            let text = format!("regions: {{{id}: {{nodes: [{{hostname: '{host}'}}]}}}}");
+            assert!(matches!(check_map(&text), Err(ParseError::Mistake(_))), "{text}");
+            assert!(yaml(&text).unwrap().regions.values().all(Option::is_some), "{text}");
+        }
+    }
 
     #[test]
     fn unquoted_names_keep_their_spelling() {

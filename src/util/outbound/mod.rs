@@ -141,16 +141,10 @@ impl Outbound {
         if text.contains('#') {
             return Err(UrlError::Fragment);
         }
-        let url: Uri = text.parse().map_err(|_| UrlError::Malformed)?;
-        if !matches!(url.scheme_str(), Some("https" | "http")) {
-            return Err(UrlError::UnsupportedScheme);
-        }
-        let authority = url.authority().filter(|authority| !authority.host().is_empty()).ok_or(UrlError::Malformed)?;
+        let url = crate::address::url(text)?;
+        let authority = url.authority().ok_or(UrlError::Malformed)?;
         if authority.as_str().contains('@') {
             return Err(UrlError::Credentials);
-        }
-        if authority.as_str() != authority.host() && authority.port_u16().is_none_or(|port| port == 0) {
-            return Err(UrlError::InvalidPort);
         }
         let host = authority.host().trim_start_matches('[').trim_end_matches(']');
         if let Ok(address) = host.parse() {
