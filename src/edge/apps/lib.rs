@@ -24,6 +24,9 @@
 //! The limits on open requests bound the memory for bodies, so a request counts for as long as any of its data is
 //! buffered. A 429 saves little CPU time, so an address that keeps provoking rejections loses its connections.
 //!
+//! Input that never becomes a request escapes those limits, so all input is charged to tokio's budget for its task. A
+//! connection that floods the proxy then yields the thread after a small amount of work.
+//!
 //! A slice of a read buffer keeps the whole buffer alive, so slices that can pile up in a queue or a table are copied.
 //!
 //! Losing access closes the visitor's whole connection. Resetting only the affected streams would depend on the visitor,

@@ -5,19 +5,25 @@ use std::io::{self, IoSlice};
 use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, ready};
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
+use tokio::task::coop;
 use tokio_util::sync::DropGuard;
 
 /// The number of checks during the idle timeout. They replace reading the clock for each transfer.
 const IDLE_CHECKS: u32 = 8;
+/// The input that costs one unit of tokio's budget for a task, which then yields after about 32 KiB.
+const BYTES_PER_UNIT: usize = 256;
 
 pub struct VisitorStream {
     /// The bytes that the ingress has read to find the server name.
     unread: Bytes,
     stream: TcpStream,
+    /// The units of the task's budget to spend before the next read. tokio charges one for each read, which would let a
+    /// visitor keep the thread for tens of thousands of tiny TLS records.
+    debt: usize,
     activity: Activity,
     _on_close: DropGuard,
 }
@@ -28,7 +34,7 @@ pub struct Activity(Arc<AtomicBool>);
 
 impl VisitorStream {
     pub fn new(stream: TcpStream, unread: Bytes, activity: Activity, on_close: DropGuard) -> Self {
-        Self { unread, stream, activity, _on_close: on_close }
+        Self { unread, stream, debt: 0, activity, _on_close: on_close }
     }
 }
 
@@ -54,7 +60,14 @@ impl AsyncRead for VisitorStream {
     fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         let this = self.get_mut();
         if this.unread.is_empty() {
-            return this.activity.record(Pin::new(&mut this.stream).poll_read(cx, buffer));
+            while this.debt > 0 {
+                ready!(coop::poll_proceed(cx)).made_progress();
+                this.debt -= 1;
+            }
+            let start = buffer.filled().len();
+            let result = Pin::new(&mut this.stream).poll_read(cx, buffer);
+            this.debt = (buffer.filled().len() - start) / BYTES_PER_UNIT;
+            return this.activity.record(result);
         }
         let count = this.unread.len().min(buffer.remaining());
         buffer.put_slice(&this.unread.split_to(count));
@@ -87,5 +100,32 @@ impl AsyncWrite for VisitorStream {
 
     fn poll_shutdown(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         Pin::new(&mut self.get_mut().stream).poll_shutdown(cx)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use futures::FutureExt;
+    use tokio::io::{AsyncReadExt, AsyncWriteExt};
+    use tokio::net::TcpListener;
+    use tokio_util::sync::CancellationToken;
+
+    #[tokio::test]
+    async fn flood_of_input_yields_to_other_tasks() {
+        const LENGTH: usize = 48 * 1024;
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let mut visitor = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+        let (socket, _) = listener.accept().await.unwrap();
+        visitor.write_all(&[0; LENGTH]).await.unwrap();
+        socket.readable().await.unwrap();
+        let on_close = CancellationToken::new().drop_guard();
+        let mut stream = VisitorStream::new(socket, Bytes::new(), Activity::default(), on_close);
+        let (mut buffer, mut received) = (vec![0u8; LENGTH], 0);
+        while let Some(count) = stream.read(&mut buffer[..4096]).now_or_never() {
+            received += count.unwrap();
+        }
+        assert!(received < 40 * 1024, "{received}");
+        stream.read_exact(&mut buffer[received..]).await.unwrap();
     }
 }

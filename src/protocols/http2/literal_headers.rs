@@ -12,11 +12,14 @@ use std::io::{self, IoSlice};
 use std::pin::Pin;
 use std::task::{Context, Poll};
 use tokio::io::{AsyncBufRead, AsyncRead, AsyncWrite, ReadBuf};
+use tokio::task::coop;
 
 /// Bounds a header block that consists of empty frames.
 const MAX_FRAMES: usize = 16;
 /// A few bytes can expand to a whole oversized head, so only this many get a 431.
 const MAX_OVERSIZED: usize = 4;
+/// The size of the header fields that cost one unit of tokio's budget for a task.
+const BYTES_PER_UNIT: usize = 512;
 
 /// A server's side of a connection, whose input has only literal header fields.
 pub struct LiteralHeaders<S> {
@@ -34,6 +37,9 @@ struct Rewriter {
     block: Option<Block>,
     output: Bytes,
     oversized: usize,
+    /// The units of the task's budget to spend before more input is taken. tokio only counts reads from the socket, but
+    /// one of those can have hundreds of frames, and each can expand to a whole head.
+    debt: usize,
 }
 
 /// A header block that is not complete yet.
@@ -48,7 +54,8 @@ impl<S> LiteralHeaders<S> {
     /// `max_head` is the server's limit on the size of a header list.
     pub fn new(stream: S, max_head: usize) -> Self {
         let (decoder, input, block, output) = Default::default();
-        let rewriter = Rewriter { max_head, decoder, unchanged: PREFACE.len(), input, block, output, oversized: 0 };
+        let unchanged = PREFACE.len();
+        let rewriter = Rewriter { max_head, decoder, unchanged, input, block, output, oversized: 0, debt: 0 };
         Self { stream, rewriter }
     }
 }
@@ -103,6 +110,7 @@ impl Rewriter {
                 size += name.len() + value.len() + hpack::FIELD_OVERHEAD;
             }
         })?;
+        self.debt += size / BYTES_PER_UNIT;
         self.oversized += usize::from(size > self.max_head);
         if self.oversized > MAX_OVERSIZED {
             return Err(ProtocolError::general("too many oversized requests"));
@@ -130,6 +138,13 @@ impl<S: AsyncBufRead + Unpin> AsyncRead for LiteralHeaders<S> {
                 continue;
             }
             let has_read = buffer.filled().len() > start;
+            while rewriter.debt > 0 {
+                let Poll::Ready(unit) = coop::poll_proceed(cx) else {
+                    return if has_read { Poll::Ready(Ok(())) } else { Poll::Pending };
+                };
+                unit.made_progress();
+                rewriter.debt -= 1;
+            }
             let available = match Pin::new(&mut *stream).poll_fill_buf(cx) {
                 Poll::Ready(Ok(available)) if !available.is_empty() => available,
                 Poll::Pending if !has_read => return Poll::Pending,
@@ -146,6 +161,7 @@ impl<S: AsyncBufRead + Unpin> AsyncRead for LiteralHeaders<S> {
                 rewriter.take(available).map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error.reason))?
             };
             Pin::new(&mut *stream).consume(count);
+            rewriter.debt += 1;
         }
         Poll::Ready(Ok(()))
     }
@@ -181,6 +197,7 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for LiteralHeaders<S> {
 mod tests {
     use super::*;
     use frame::{CONTINUATION, DATA, END_HEADERS, END_STREAM, HEADERS};
+    use futures::FutureExt;
     use tokio::io::{AsyncReadExt, BufReader};
 
     /// `:path: /a`, which is added to the table.
@@ -218,6 +235,21 @@ mod tests {
         ]);
         for read_size in 1..=input.len() {
             assert_eq!(rewritten(&input, read_size, 1000).await.unwrap(), expected, "{read_size}");
+        }
+    }
+
+    #[tokio::test]
+    async fn flood_of_frames_yields_to_other_tasks() {
+        // Adds a field with a value of 4,000 bytes to the table.
+        let large = [&b"\x40\x01x\x7f\xa1\x1e"[..], &[b'a'; 4000]].concat();
+        let (empty, expanding) = ((DATA, 0, 1, &[0u8; 0][..]), (HEADERS, END_HEADERS, 1, &[NEWEST; 15][..]));
+        for (repeated, count, limit) in [(empty, 1000, 6000), (expanding, 10, 200_000)] {
+            let input = frames(&[vec![(HEADERS, END_HEADERS, 1, &large[..])], vec![repeated; count]].concat());
+            let (mut reader, mut output) = (LiteralHeaders::new(&input[..], 1 << 16), Vec::new());
+            assert!(reader.read_to_end(&mut output).now_or_never().is_none());
+            assert!(output.len() < limit, "{}", output.len());
+            reader.read_to_end(&mut output).await.unwrap();
+            assert!(output.len() > 2 * limit, "{}", output.len());
         }
     }
 
