@@ -8,6 +8,8 @@ use std::sync::LazyLock;
 /// An optional call that is not in systemd's `@system-service`, or that `~@privileged` or `~@resources` removes from it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OptionalCall {
+    /// SQLite makes this call if it runs as root.
+    Fchown,
     Mount,
     SchedSetscheduler,
     /// `nice` makes this call too.
@@ -38,7 +40,8 @@ fn find_fatal() -> Vec<OptionalCall> {
 fn find_fatal() -> Vec<OptionalCall> {
     use rustix::process::{DumpableBehavior, Pid, WaitOptions, set_dumpable_behavior, waitpid};
 
-    const CALLS: [(OptionalCall, libc::c_long); 3] = [
+    const CALLS: [(OptionalCall, libc::c_long); 4] = [
+        (OptionalCall::Fchown, libc::SYS_fchown),
         (OptionalCall::Mount, libc::SYS_mount),
         (OptionalCall::SchedSetscheduler, libc::SYS_sched_setscheduler),
         (OptionalCall::Setpriority, libc::SYS_setpriority),

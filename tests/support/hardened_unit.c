@@ -21,8 +21,8 @@ static struct sock_filter rules[] = {
     // @resources
     KILL(ioprio_set), KILL(mbind), KILL(migrate_pages), KILL(move_pages), KILL(sched_setaffinity), KILL(sched_setattr),
     KILL(sched_setparam), KILL(sched_setscheduler), KILL(set_mempolicy), KILL(setpriority), KILL(setrlimit),
-    // @privileged, except for calls that only system tools make. SQLite changes its files' owner if it runs as root,
-    // which the unit doesn't.
+    // @privileged, except for calls that only system tools make
+    KILL(fchown),
     KILL(adjtimex), KILL(bpf), KILL(capset), KILL(chroot), KILL(clock_adjtime), KILL(clock_settime), KILL(fchownat),
     KILL(setfsuid), KILL(setgroups), KILL(sethostname), KILL(setresuid), KILL(setreuid), KILL(setuid),
     // Outside of @system-service

@@ -4,6 +4,4 @@
 //! Imported keys remain valid: `quorumscale_operations::first_use` checks each one against its slow hash when it is
 //! first used.
 
-#![forbid(unsafe_code)]
-
 pub mod headscale;

@@ -1,7 +1,7 @@
 //! A server with Headscale's configuration imports its data, or admits no one while there is evidence of that data.
 
 use super::{RECONNECT_TIMEOUT, SCHEMA, assert_same_nodes, headscale};
-use crate::support::{Cluster, Machine, Postgres, Session, Settings, Tailscaled, postgres, server_key};
+use crate::support::{Cluster, Machine, Postgres, Session, Settings, Tailscaled, postgres, preload, server_key};
 use quorumscale_tailcfg::PrivateKey;
 use rusqlite::Connection;
 use std::fs;
@@ -39,12 +39,16 @@ impl Directory {
     }
 
     async fn start(&self, more: &str) -> Cluster {
+        Cluster::start_with(1, self.settings(more)).await
+    }
+
+    fn settings(&self, more: &str) -> Settings {
         let (key, database) = (self.key(), self.database());
         let config = format!(
             "noise: {{ private_key_path: {key:?} }}\ndatabase: {{ sqlite: {{ path: {database:?} }} }}\n\
              policy: {{ mode: database }}\nnode: {{ expiry: 0 }}\n{more}"
         );
-        Cluster::start_with(1, Settings { config, ..Settings::default() }).await
+        Settings { config, ..Settings::default() }
     }
 }
 
@@ -103,6 +107,16 @@ async fn reader_neither_prevents_the_import_nor_counts_as_a_change() {
     litestream.execute_batch("UPDATE nodes SET last_seen = '2999-01-01 00:00:00+00:00'").unwrap();
     restart(&mut cluster).await;
     cluster.status_contains(1, "has changed since its import", true).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn import_survives_a_filter_that_forbids_fchown() {
+    let dir = Directory::with_key();
+    dir.add_database().execute_batch(LITESTREAM).unwrap();
+    let filter = preload::compile("hardened_unit").display().to_string();
+    let settings = Settings { environment: vec![("LD_PRELOAD".into(), filter)], ..dir.settings("") };
+    let cluster = Cluster::start_with(1, settings).await;
+    assert!(cluster.cli(1, "users list").contains("alice"));
 }
 
 #[tokio::test(flavor = "multi_thread")]

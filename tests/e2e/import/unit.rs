@@ -9,7 +9,7 @@ async fn forbidden_optional_calls_are_skipped() {
     let filter = preload::compile("hardened_unit").display().to_string();
     let settings = Settings { environment: vec![("LD_PRELOAD".into(), filter)], ..Settings::default() };
     let mut cluster = Cluster::start_with(1, settings).await;
-    assert!(cluster.log(1).contains("[Mount, SchedSetscheduler, Setpriority]"), "{}", cluster.log(1));
+    assert!(cluster.log(1).contains("[Fchown, Mount, SchedSetscheduler, Setpriority]"), "{}", cluster.log(1));
 
     // A hosted tailnet's threads and its expensive work have a lower priority.
     cluster.cli(1, "tailnets create lab");

@@ -2,12 +2,15 @@
 
 use super::database::{DatabaseError, Snapshot, TABLES, Table};
 use super::row::Value;
+use quorumscale_util::optional_calls::OptionalCall;
 use rusqlite::types::ValueRef;
-use rusqlite::{Connection, OpenFlags, OptionalExtension};
+use rusqlite::{Connection, OpenFlags, OptionalExtension, ffi};
 use rustix::process::{FlockType, fcntl_getlk};
 use std::collections::BTreeMap;
+use std::ffi::{c_int, c_uint};
 use std::fs::{File, TryLockError};
 use std::path::{Path, PathBuf};
+use std::sync::Once;
 
 /// Checks the integrity of the database file and reads its tables.
 pub fn read(path: &Path) -> Result<Snapshot, DatabaseError> {
@@ -74,6 +77,26 @@ fn has_content(path: &Path) -> bool {
     path.metadata().is_ok_and(|file| file.is_file() && file.len() > 0)
 }
 
+/// As root, SQLite gives the `-wal` and `-shm` files to the database's owner. It ignores a failure, but a seccomp filter
+/// may kill the process instead.
+#[allow(unsafe_code, reason = "rusqlite cannot replace SQLite's system calls")]
+fn skip_fatal_fchown() {
+    type Fchown = extern "C" fn(c_int, c_uint, c_uint) -> c_int;
+    extern "C" fn skip(_file: c_int, _user: c_uint, _group: c_uint) -> c_int {
+        0
+    }
+    if OptionalCall::Fchown.is_safe() {
+        return;
+    }
+    // SAFETY: the default VFS is static, and no database is open yet. SQLite casts the function back to `fchown`'s type.
+    unsafe {
+        let vfs = ffi::sqlite3_vfs_find(std::ptr::null());
+        if let Some(replace) = vfs.as_ref().and_then(|vfs| vfs.xSetSystemCall) {
+            replace(vfs, c"fchown".as_ptr(), Some(std::mem::transmute::<Fchown, unsafe extern "C" fn()>(skip)));
+        }
+    }
+}
+
 struct Reader {
     connection: Connection,
     path: PathBuf,
@@ -83,6 +106,8 @@ impl Reader {
     /// Opens the file and starts a single transaction for all reads, so that a running server's writes don't affect
     /// them.
     fn begin(path: &Path, immutable: bool) -> rusqlite::Result<Self> {
+        static PREPARED: Once = Once::new();
+        PREPARED.call_once(skip_fatal_fchown);
         let flags = OpenFlags::SQLITE_OPEN_READ_ONLY | OpenFlags::SQLITE_OPEN_NO_MUTEX;
         let connection = if immutable {
             let name = path.display().to_string().replace('%', "%25").replace('?', "%3f").replace('#', "%23");
