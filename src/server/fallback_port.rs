@@ -15,6 +15,7 @@ use axum::response::IntoResponse;
 use quorumscale_certificates::self_signed::SelfSigned;
 use quorumscale_cluster::{Cluster, Concern};
 use quorumscale_config::{Config, FunnelListener, LiveConfig, ServerUrl};
+use quorumscale_control::ViaFormerUrl;
 use quorumscale_derp::PortSharing;
 use quorumscale_util::boxed;
 use std::io;
@@ -95,7 +96,7 @@ impl FallbackPort {
         loop {
             let result = self.reconcile();
             match (&self.listener, &serving) {
-                (Some(listener), None) => serving = Some(handlers.serve(listener).drop_guard()),
+                (Some(listener), None) => serving = Some(handlers.serve(listener, &self.config).drop_guard()),
                 (None, _) => serving = None,
                 _ => {}
             }
@@ -183,7 +184,7 @@ fn address(file: &Config) -> Option<SocketAddr> {
 
 impl Handlers {
     /// Serves a listener until the returned token is canceled.
-    fn serve(&self, listener: &Arc<TcpListener>) -> CancellationToken {
+    fn serve(&self, listener: &Arc<TcpListener>, config: &LiveConfig) -> CancellationToken {
         let stop = CancellationToken::new();
         let temporary = || SelfSigned::new(Vec::new()).map(|certificate| certificate.acceptor());
         match self.acceptor.clone().map_or_else(temporary, Ok) {
@@ -193,7 +194,7 @@ impl Handlers {
                 boxed::spawn(listen::tcp(
                     listener.clone(),
                     Some(tls),
-                    self.router(),
+                    self.router(config.clone()),
                     self.limiter.clone(),
                     stop.clone(),
                 ));
@@ -204,9 +205,14 @@ impl Handlers {
     }
 
     /// Returns a router for the control protocol only, because a firewall may be meant to hide the console and the API.
-    fn router(&self) -> Router {
+    fn router(&self, config: LiveConfig) -> Router {
         let public = self.public.clone();
-        Router::new().fallback(move |request: Request| async move {
+        Router::new().fallback(move |mut request: Request| async move {
+            // Otherwise, TLS would suggest that the client has moved to the new URL.
+            let has_moved = config.borrow().server_url.is_https();
+            if has_moved {
+                request.extensions_mut().insert(ViaFormerUrl);
+            }
             match request.uri().path() {
                 "/ts2021" => public.oneshot(request).await,
                 _ => Ok((http::StatusCode::NOT_FOUND, "This port only serves Tailscale clients.\n").into_response()),

@@ -30,14 +30,15 @@ pub(super) enum Transport {
     Tls,
     /// Possibly from a proxy that terminates TLS.
     Plain,
+    /// Through a listener that is only open for a former URL, with or without TLS.
     FormerUrl,
 }
 
 impl Transport {
     pub fn of(extensions: &Extensions) -> Self {
         match (extensions.get::<ViaTls>(), extensions.get::<ViaFormerUrl>()) {
-            (Some(_), _) => Self::Tls,
             (_, Some(_)) => Self::FormerUrl,
+            (Some(_), _) => Self::Tls,
             _ => Self::Plain,
         }
     }

@@ -61,6 +61,24 @@ async fn client_that_cannot_reach_port_443_keeps_its_connection_and_is_reported(
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs root for network namespaces"]
+async fn client_on_port_443_still_uses_the_former_url() {
+    let mut deployment = Deployment::start(Access::PlainName).await;
+    let _client = deployment.join(20).await;
+    let moved = "server_url: https://vpn.example.com:8080\ntls_cert_path: ../tls.crt\ntls_key_path: ../tls.key";
+    for id in 1..=3 {
+        deployment.lan.reconfigure(id, &format!("server_url: {URL}"), moved);
+        deployment.lan.stop(id).await;
+    }
+    deployment.lan.start().await;
+    // The session from before the restart may still be listed.
+    let is_connected = || deployment.lan.shell(20, "ss -Htn state established dport :443").contains(":443");
+    eventually("the client reconnects", TIMEOUT, is_connected).await;
+    tokio::time::sleep(Duration::from_secs(5)).await;
+    deployment.lan.reports(1, URL).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root for network namespaces"]
 async fn program_that_had_port_443_keeps_it_across_restarts() {
     let mut deployment = Deployment::start(Access::PlainName).await;
     assert!(listeners(&deployment, 1).contains("quorumscale"));
