@@ -4,7 +4,7 @@
 //! dial it only tries port 443, so the second of two pings shows whether that port works.
 
 use super::client_activity::Redial;
-use super::registry::StreamId;
+use super::registry::{PingTarget, StreamId};
 use super::{Hub, Inner};
 use quorumscale_util::boxed;
 use std::sync::Arc;
@@ -12,6 +12,9 @@ use std::time::Duration;
 
 /// Longer than a client tries to connect with a dial plan.
 const TIME_LIMIT: Duration = Duration::from_secs(20);
+/// The first failure may make the replica open the port.
+const ATTEMPTS: usize = 2;
+const RETRY_DELAY: Duration = Duration::from_secs(5);
 
 impl Inner {
     /// Starts the test for a stream's connection.
@@ -19,15 +22,22 @@ impl Inner {
         let Some(target) = self.registry.ping_target(stream) else { return };
         let inner = self.clone();
         boxed::spawn(async move {
-            for _ in 0..2 {
-                let host = format!("dial-{:016x}.invalid", rand::random::<u64>());
-                if inner.request_url(&target, &host, TIME_LIMIT).await != Some(true) {
-                    return target.activity.record_redial(Redial::Fails);
+            for _ in 0..ATTEMPTS {
+                if inner.dials(&target).await && inner.dials(&target).await {
+                    target.activity.record_redial(Redial::Works);
+                    target.mailbox.wake_connection();
+                    return;
                 }
+                target.activity.record_redial(Redial::Fails);
+                tokio::time::sleep(RETRY_DELAY).await;
             }
-            target.activity.record_redial(Redial::Works);
-            target.mailbox.wake_connection();
         });
+    }
+
+    /// Returns true if the client opens a new connection on request.
+    async fn dials(&self, target: &PingTarget) -> bool {
+        let host = format!("dial-{:016x}.invalid", rand::random::<u64>());
+        self.request_url(target, &host, TIME_LIMIT).await == Some(true)
     }
 }
 

@@ -79,6 +79,29 @@ async fn client_on_port_443_still_uses_the_former_url() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs root for network namespaces"]
+async fn client_with_a_name_for_a_private_url_opens_port_443() {
+    let mut deployment = Deployment::start(Access::PlainName).await;
+    let private = format!("server_url: http://{}:8080", address_of(host_of(1)));
+    for id in 1..=3 {
+        deployment.lan.reconfigure(id, &format!("server_url: {URL}"), &private);
+        deployment.lan.stop(id).await;
+    }
+    deployment.lan.start().await;
+    let is_open = |deployment: &Deployment| listeners(deployment, 1).contains("quorumscale");
+    eventually("the port is closed", TIMEOUT, || !is_open(&deployment)).await;
+    let client = deployment.client(20).await;
+    for other in [2, 3] {
+        deployment.lan.shell(20, &format!("iptables -w -A OUTPUT -d {} -j REJECT", address_of(host_of(other))));
+    }
+    client.join(URL, "laptop", &deployment.key, &[]);
+    eventually("the port opens", TIMEOUT, || is_open(&deployment)).await;
+    deployment.lan.stop(1).await;
+    deployment.lan.start().await;
+    rename(&deployment, &client, 1, "renamed").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root for network namespaces"]
 async fn program_that_had_port_443_keeps_it_across_restarts() {
     let mut deployment = Deployment::start(Access::PlainName).await;
     assert!(listeners(&deployment, 1).contains("quorumscale"));
