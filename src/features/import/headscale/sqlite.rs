@@ -9,6 +9,7 @@ use rustix::process::{FlockType, fcntl_getlk};
 use std::collections::BTreeMap;
 use std::ffi::{c_int, c_uint};
 use std::fs::{File, TryLockError};
+use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::sync::Once;
 
@@ -47,6 +48,19 @@ pub fn has_write_ahead_log(path: &Path) -> bool {
 
 /// Returns true if an arbitrary file is a Headscale database with users or nodes. Creates no files next to it.
 pub fn is_from_headscale(path: &Path) -> bool {
+    has_headscale_rows(path) || log_has_headscale_schema(path)
+}
+
+/// A small database that was never closed is entirely in its write-ahead log, which an immutable connection ignores.
+fn log_has_headscale_schema(path: &Path) -> bool {
+    const TABLE: &[u8] = b"pre_auth_keys";
+    let mut start = Vec::new();
+    has_write_ahead_log(path)
+        && File::open(beside(path, "-wal")).and_then(|log| log.take(1 << 20).read_to_end(&mut start)).is_ok()
+        && start.windows(TABLE.len()).any(|bytes| bytes == TABLE)
+}
+
+fn has_headscale_rows(path: &Path) -> bool {
     let Some(reader) = has_content(path).then(|| Reader::begin(path, true).ok()).flatten() else { return false };
     let has_rows = |table| reader.connection.query_row(&format!("SELECT 1 FROM {table}"), [], |_| Ok(())).is_ok();
     let has_any = |tables: [&str; 2]| tables.into_iter().any(|table| reader.has(table).unwrap_or(false));

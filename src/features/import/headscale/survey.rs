@@ -71,11 +71,13 @@ fn survey_file(path: &Path, directories: &[PathBuf]) -> Result<Found, DatabaseEr
             // SQLite and Litestream also create these next to a placeholder that they have opened.
             Some('-') if !has_content && !is_blank(other) => true,
             // A backup, which may be compressed.
-            Some('.') if !is_blank(other) => true,
+            Some('.' | '_') if !is_blank(other) => true,
             _ => other != path && sqlite::is_from_headscale(other),
         }
     };
-    let trace = directories.iter().flat_map(|directory| entries(directory)).find(is_trace);
+    // A volume may be mounted one level too high.
+    let nested = path.parent().into_iter().flat_map(entries).map(|entry| entry.join(&*name));
+    let trace = directories.iter().flat_map(|directory| entries(directory)).chain(nested).find(is_trace);
     Ok(trace.map_or(Found::Nothing, Found::Trace))
 }
 

@@ -461,6 +461,9 @@ fn missing_database_leaves_traces() {
         (": >db.sqlite; echo frames >db.sqlite-wal", "db.sqlite-wal"),
         ("rm db.sqlite; mkdir -p .db.sqlite-litestream/ltx", ".db.sqlite-litestream"),
         ("gzip db.sqlite", "db.sqlite.gz"),
+        ("gzip -S _backup.gz db.sqlite", "db.sqlite_backup.gz"),
+        ("mkdir data; mv db.sqlite data", "data/db.sqlite"),
+        ("(echo frames; cat db.sqlite) >headscale.db-wal; rm db.sqlite; touch headscale.db", "headscale.db"),
         ("mv db.sqlite headscale.sqlite3; touch db.sqlite", "headscale.sqlite3"),
         ("mv db.sqlite moved; mkdir db.sqlite; mv moved db.sqlite/db.sqlite", "db.sqlite/db.sqlite"),
     ] {
