@@ -10,6 +10,7 @@ use std::collections::BTreeMap;
 use std::ffi::{c_int, c_uint};
 use std::fs::{File, TryLockError};
 use std::io::Read;
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::Once;
 
@@ -76,9 +77,26 @@ fn has_server_lock(path: &Path) -> bool {
 
 /// Recognizes earlier releases, which take the same lock as any reader, by the name of the process.
 fn is_open_in_headscale(database: File) -> bool {
-    let holder = fcntl_getlk(database, &FlockType::WriteLock.into()).ok().flatten().and_then(|lock| lock.pid);
-    let name = holder.and_then(|pid| std::fs::read_to_string(format!("/proc/{}/comm", pid.as_raw_nonzero())).ok());
-    name.is_some_and(|name| name.trim_end() == "headscale")
+    let inode = database.metadata().map_or(0, |file| file.ino());
+    let mut holders = lock_holders(&std::fs::read_to_string("/proc/locks").unwrap_or_default(), inode);
+    // This returns only the first holder, but also works where that file is hidden.
+    let first = fcntl_getlk(database, &FlockType::WriteLock.into()).ok().flatten().and_then(|lock| lock.pid);
+    holders.extend(first.map(|pid| pid.as_raw_nonzero().get().unsigned_abs()));
+    // This program may have been installed under Headscale's name.
+    holders.into_iter().filter(|pid| *pid != std::process::id()).any(|pid| {
+        std::fs::read_to_string(format!("/proc/{pid}/comm")).is_ok_and(|name| name.trim_end() == "headscale")
+    })
+}
+
+/// Returns the processes that `/proc/locks` lists for a file. The device is ignored, because Btrfs and overlays report
+/// another one there.
+pub(super) fn lock_holders(locks: &str, inode: u64) -> Vec<u32> {
+    let suffix = format!(":{inode}");
+    let holder = |line: &str| match line.split_whitespace().collect::<Vec<_>>()[..] {
+        [_, "POSIX", _, _, pid, file, ..] if file.ends_with(&suffix) => pid.parse::<u32>().ok(),
+        _ => None,
+    };
+    locks.lines().filter_map(holder).collect()
 }
 
 fn beside(path: &Path, suffix: &str) -> PathBuf {

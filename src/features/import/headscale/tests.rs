@@ -425,6 +425,15 @@ fn unfinished_transaction_is_never_read() {
     assert!(read(crashed.path()).unwrap_err().to_string().contains("unfinished transaction"));
 }
 
+#[test]
+fn every_holder_of_the_database_is_found() {
+    let locks = "1: POSIX  ADVISORY  READ 700 fe:01:42 1073741826 1073742335
+        2: FLOCK  ADVISORY  WRITE 701 fe:01:42 0 EOF
+        3: POSIX  ADVISORY  READ 702 fe:01:142 128 128
+        4: POSIX  ADVISORY  READ 703 fe:01:42 1073741826 1073742335";
+    assert_eq!(super::sqlite::lock_holders(locks, 42), [700, 703]);
+}
+
 /// Runs a shell script in the directory of an installation, and surveys the result.
 fn survey_after(rows: &str, script: &str) -> (tempfile::TempDir, Result<Found, ReadError>) {
     let dir = installation(Release::V28, rows, "");
