@@ -43,14 +43,20 @@ fn with_earlier_lists(state: &State, sent: &str, new: &str) -> Option<String> {
     let (earlier, mut is_held) = (sent["rules"].as_array()?, false);
     for (position, rule) in policy["rules"].as_array_mut()?.iter_mut().enumerate() {
         let Some(current) = list(rule) else { continue };
-        // Rules come and go with their sources, so the position is only the first guess.
-        let mut candidates = earlier.get(position).into_iter().chain(earlier);
-        let held = candidates.find_map(|old| list(old).filter(|_| old["sshUsers"] == rule["sshUsers"]));
+        let held = earlier_list(earlier, position, rule);
         if let Some(held) = held.and_then(|held| reorder(state, held, &current)).filter(|held| *held != current) {
             (rule["action"]["recorders"], is_held) = (json!(held), true);
         }
     }
     is_held.then(|| policy.to_string())
+}
+
+/// Returns the list that was sent for a rule. Rules come and go with their sources, so the position only breaks ties.
+fn earlier_list(earlier: &[Value], position: usize, rule: &Value) -> Option<Vec<SocketAddr>> {
+    let similar = earlier.iter().enumerate().filter(|(_, old)| old["sshUsers"] == rule["sshUsers"]);
+    let ranked = similar
+        .filter_map(|(index, old)| Some(((old["principals"] != rule["principals"], index != position), list(old)?)));
+    ranked.min_by_key(|(rank, _)| *rank).map(|(_, held)| held)
 }
 
 fn list(rule: &Value) -> Option<Vec<SocketAddr>> {
@@ -64,4 +70,23 @@ fn reorder(state: &State, mut held: Vec<SocketAddr>, current: &[SocketAddr]) -> 
     let is_safe = held.iter().any(can_record) && held.iter().all(|it| current.contains(it) || active(it).is_none());
     held.sort_by_key(|address| current.iter().position(|other| other == address).unwrap_or(usize::MAX));
     is_safe.then_some(held)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn moved_rule_keeps_its_own_recorders() {
+        let rule = |source: &str, recorders: &[&str]| {
+            let (principals, action) = (json!([{"nodeIP": source}]), json!({"recorders": recorders}));
+            json!({"principals": principals, "sshUsers": {"root": "root"}, "action": action})
+        };
+        let (one, two) = ("100.64.0.8:80", "100.64.0.9:80");
+        let earlier = [rule("100.64.0.1", &[one]), rule("100.64.0.2", &[one, two])];
+        for position in 0..3 {
+            assert_eq!(earlier_list(&earlier, position, &earlier[1]), list(&earlier[1]), "{position}");
+        }
+        assert_eq!(earlier_list(&earlier, 1, &rule("100.64.0.3", &[two])), list(&earlier[1]));
+    }
 }
