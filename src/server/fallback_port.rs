@@ -12,15 +12,16 @@ use super::{listen, sockets};
 use axum::Router;
 use axum::extract::Request;
 use axum::response::IntoResponse;
-use quorumscale_certificates::self_signed::SelfSigned;
 use quorumscale_cluster::{Cluster, Concern};
 use quorumscale_config::{Config, FunnelListener, LiveConfig, ServerUrl};
 use quorumscale_control::ViaFormerUrl;
-use quorumscale_derp::PortSharing;
+use quorumscale_derp::{Certificate, PortSharing};
 use quorumscale_util::boxed;
+use rcgen::{CertificateParams, DnType, Issuer, KeyPair};
+use std::error::Error;
 use std::io;
 use std::net::SocketAddr;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::net::TcpListener;
@@ -212,12 +213,27 @@ fn address(file: &Config) -> Option<SocketAddr> {
     Some(of_funnel.unwrap_or(wanted))
 }
 
+/// Generates a certificate whose issuer differs from its subject. Clients accept any, but if the two are equal, they
+/// show a health warning about an intercepted connection.
+fn temporary_acceptor() -> Result<TlsAcceptor, Box<dyn Error>> {
+    let named = |name: &str| {
+        let mut params = CertificateParams::default();
+        params.distinguished_name.push(DnType::CommonName, name);
+        params
+    };
+    let (key, issuer) = (KeyPair::generate()?, Issuer::new(named("Quorumscale"), KeyPair::generate()?));
+    let chain = named("Quorumscale client protocol").signed_by(&key, &issuer)?.pem();
+    let origin = Path::new("the temporary certificate");
+    let certificate = Certificate::from_pem(origin, chain.as_bytes(), key.serialize_pem().as_bytes())?;
+    Ok(TlsAcceptor::from(certificate.server_config()?))
+}
+
 impl Handlers {
     /// Serves a listener until the returned token is canceled.
     fn serve(&self, listener: &Arc<TcpListener>, config: &LiveConfig) -> CancellationToken {
         let stop = CancellationToken::new();
-        let temporary = || SelfSigned::new(Vec::new()).map(|certificate| certificate.acceptor());
-        match self.acceptor.clone().map_or_else(temporary, Ok) {
+        let configured = self.acceptor.clone().filter(|_| config.borrow().tls.is_some());
+        match configured.map_or_else(temporary_acceptor, Ok) {
             Ok(acceptor) => {
                 self.deflector.add(listener);
                 let tls = listen::Tls { acceptor, sharing: self.sharing.clone(), former_url: None };

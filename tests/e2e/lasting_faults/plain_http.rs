@@ -39,7 +39,8 @@ async fn new_plain_http_clients_avoid_a_cut_off_replica() {
     let mut deployment = Deployment::start(Access::PlainName).await;
     deployment.lan.partition(1);
     deployment.lan.reports(1, "NO QUORUM").await;
-    deployment.join(20).await;
+    let status = deployment.join(20).await.tailscale(&["status", "--json"]);
+    assert!(!String::from_utf8_lossy(&status.stdout).contains("intercepted"), "{status:?}");
     deployment.client_preferring_http(21).await.join(URL, "older", &deployment.key, &[]);
     let address = address_of(host_of(2));
     let page = deployment.lan.shell(20, &format!("curl -ks --noproxy '*' https://{address}/admin/"));
