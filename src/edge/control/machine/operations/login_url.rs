@@ -37,7 +37,8 @@ fn uses_former<'a>(
         (false, true) => Some(false),
         // With default ports, all clients try both port 80 and port 443.
         (true, true) if !has_port => None,
-        _ => Some(via.is_some()),
+        // Clients with an `http://` URL also use TLS, when they reconnect on port 443.
+        _ => via.map(|_| true),
     }
 }
 
@@ -52,7 +53,8 @@ mod tests {
             ("http://10.0.0.1", "https://vpn.example.com", "VPN.example.com", true, Some(false)),
             ("http://10.0.0.1:8080", "https://vpn.example.com", "10.0.0.2:8080", true, Some(true)),
             ("http://vpn:8080", "https://vpn:8080", "vpn:8080", true, Some(true)),
-            ("http://vpn:8080", "https://vpn:8080", "vpn:8080", false, Some(false)),
+            ("http://vpn:8080", "https://vpn:8080", "vpn:8080", false, None),
+            ("http://vpn:8080", "https://vpn", "alias:8080", false, None),
             ("http://[fd00::1]", "https://[fd00::1]", "[fd00::1]", true, None),
             ("http://vpn:8080", "http://vpn:8080", "vpn:8080", false, Some(true)),
         ] {
