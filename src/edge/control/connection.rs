@@ -107,6 +107,8 @@ struct MachineHandler {
     reuse: Reuse,
     /// Set if the client's URL may be one that depends on port 443.
     redialer: Option<Box<Redialer>>,
+    /// Whether the client opened this connection only for a redial test. `None` before the first request.
+    is_redial_test: Option<bool>,
     activity: ClientActivity,
     /// Held until the client proves that it has the session keys. Boxed because the handler lives much longer.
     handshake: Option<Box<HandshakePermit>>,
@@ -125,6 +127,7 @@ impl Handler for MachineHandler {
 
     fn handle(&mut self, mut request: http::Request<Bytes>) -> BoxFuture<'static, Response> {
         request.extensions_mut().insert(self.peer);
+        self.is_redial_test.get_or_insert_with(|| request.uri().host().is_some_and(Redial::is_test_host));
         let Arrival { transport, can_redial, is_on_virtual_ip, destination } = &mut self.arrival;
         request.extensions_mut().insert(ClientPath { source: self.peer.ip, destination: *destination });
         if *transport == Transport::FormerUrl {
@@ -160,7 +163,9 @@ impl Handler for MachineHandler {
     /// If only its map stream ended, a client would retry on the same connection. When the client has to move, the
     /// connection therefore closes as soon as any response ends, which is usually the map stream.
     fn keeps_connection(&self) -> bool {
-        !self.shared.cluster.leaving().is_cancelled() && !self.activity.wants_close()
+        !self.shared.cluster.leaving().is_cancelled()
+            && !self.activity.wants_close()
+            && self.is_redial_test != Some(true)
     }
 
     fn reuse(&mut self) -> Reuse {
@@ -209,6 +214,7 @@ pub(super) fn spawn<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
         arrival,
         reuse: Reuse::Brief,
         redialer: None,
+        is_redial_test: None,
         peer,
         activity: stream.activity(),
         handshake: Some(Box::new(permits.handshake)),

@@ -15,6 +15,14 @@ const TIME_LIMIT: Duration = Duration::from_secs(20);
 /// The first failure may make the replica open the port.
 const ATTEMPTS: usize = 2;
 const RETRY_DELAY: Duration = Duration::from_secs(5);
+const TEST_DOMAIN: &str = ".invalid";
+
+impl Redial {
+    /// Returns true if a request for this host is part of the test.
+    pub fn is_test_host(host: &str) -> bool {
+        host.ends_with(TEST_DOMAIN)
+    }
+}
 
 impl Inner {
     /// Starts the test for a stream's connection.
@@ -36,7 +44,7 @@ impl Inner {
 
     /// Returns true if the client opens a new connection on request.
     async fn dials(&self, target: &PingTarget) -> bool {
-        let host = format!("dial-{:016x}.invalid", rand::random::<u64>());
+        let host = format!("dial-{:016x}{TEST_DOMAIN}", rand::random::<u64>());
         self.request_url(target, &host, TIME_LIMIT).await == Some(true)
     }
 }
