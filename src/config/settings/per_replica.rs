@@ -18,7 +18,7 @@ declare! {
         in_headscale();
     FALLBACK_LISTEN_ADDR: ListenAddr = "fallback_listen_addr", Derived("port 443 on the IP address of listen_addr"),
         "The address for clients that reconnect with TLS on port 443. It is only opened if the port is free, and \
-         server_url uses plain HTTP with a host name or a public address. An empty string turns it off.",
+         clients use plain HTTP with a host name or a public address. An empty string turns it off.",
         example(":443");
     METRICS_LISTEN_ADDR: ListenAddr = "metrics_listen_addr", Unset,
         "The address for metrics, /livez, /readyz and debug pages. Metrics are served without authentication.",
