@@ -5,12 +5,18 @@
 //! The "fan-out" column is the time to find the nodes that need an update and the peers in each update, assuming that
 //! every node has a stream on this replica. It includes building one packet filter for each class whose filter changed,
 //! which all streams of that class share.
+//!
+//! A second table times the checks, previews and explanations that an admin waits for, at a usual size and at ten times
+//! that size.
 
 mod tailnet;
 
-use quorumscale_policy::{CompiledPolicies, PolicyView, ViewDiff};
+use quorumscale_policy::comparison::compare;
+use quorumscale_policy::explain::{PreviewSubject, group_members, preview};
+use quorumscale_policy::{Budget, Cancellation, CompiledPolicies, Policy, PolicyView, ViewDiff};
 use quorumscale_state::*;
 use quorumscale_tailcfg::{CapVer, Hostinfo, MachineKey, NodeKey};
+use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::fmt::Write;
 use std::sync::Arc;
@@ -39,6 +45,7 @@ fn main() {
             measure(name, policy, *nodes);
         }
     }
+    measure_requests();
 }
 
 /// Returns a policy with a few rules, typical of a small company.
@@ -217,4 +224,129 @@ fn build_filters(view: &Arc<PolicyView>, state: &State, before: Option<&Arc<Poli
 
 fn set(text: String) -> Command {
     Command::PutPolicy { text, author: String::new(), expected_version: None, restores: None }
+}
+
+/// A request of an admin, which returns whether it got the expected result.
+type Request = fn(&Company) -> bool;
+
+const REQUESTS: &[(&str, Request)] = &[
+    ("check the policy", |it| Policy::check(&it.policy, &it.state).is_ok()),
+    ("check and compare an edit", |it| {
+        let edited = it.policy.replace("tcp:8080", "tcp:8081");
+        Policy::check(&edited, &it.state).is_ok()
+            && compare(&it.policy, &edited, &it.state).is_ok_and(|found| found.is_complete && !found.changes.is_empty())
+    }),
+    ("preview a user", |it| it.previews("u1")),
+    ("preview all members", |it| it.previews("autogroup:member")),
+];
+
+fn measure_requests() {
+    println!("\n| request | 500 nodes | 5,000 nodes | growth |\n|---|--:|--:|--:|");
+    let companies = [100, 1_000].map(Company::new);
+    for (name, request) in REQUESTS {
+        let [usual, large] = companies.each_ref().map(|company| {
+            let mut times = [(); ROUNDS].map(|()| {
+                let started = Instant::now();
+                assert!(request(company), "unexpected result: {name}");
+                started.elapsed()
+            });
+            times.sort();
+            times[ROUNDS / 2].as_secs_f64() * 1e3
+        });
+        println!("| {name} | {usual:.2} ms | {large:.2} ms | {:.1} |", large / usual);
+    }
+}
+
+/// A tailnet with four laptops, one server, one grant and one test for each user. The first two servers are app
+/// connectors, each with five routes for each user.
+struct Company {
+    state: State,
+    policy: String,
+}
+
+impl Company {
+    fn new(users: u64) -> Self {
+        let mut company = Self { state: new_state(), policy: Self::policy(users) };
+        for n in 0..users {
+            let role = match n {
+                0 | 1 => "tag:connector".into(),
+                _ if n % 33 == 2 => "tag:web".into(),
+                _ => format!("tag:t{}", n % (users / 5)),
+            };
+            let routes = (0..5 * users).filter(|_| n < 2).map(|k| format!("52.{n}.{}.{}/32", k / 100, k % 100 * 2));
+            company.join(format!("server{n}"), Owner::Tags([role.parse().expect("a tag")].into()), routes.collect());
+            apply(&mut company.state, create_user(format!("u{n}")));
+            (0..4).for_each(|k| company.join(format!("laptop{n}-{k}"), Owner::User(UserId(n + 1)), Vec::new()));
+        }
+        apply(&mut company.state, set(company.policy.clone()));
+        company
+    }
+
+    fn policy(users: u64) -> String {
+        let (groups, tags) = (users / 10, users / 5);
+        let grant = |n: u64| {
+            let source = match n % 10 {
+                0 => "autogroup:member".into(),
+                1 | 2 => format!("tag:t{}", n * 7 % tags),
+                3 | 4 => format!("u{n}@"),
+                _ => format!("group:g{}", n / 3 % groups),
+            };
+            let address = format!("10.{}.{}.0", n / 250, n % 250);
+            let tag = format!("tag:t{}", n / 2 * 13 % tags);
+            let (destination, example) =
+                if n % 4 == 3 { (format!("{address}/24"), address) } else { (tag.clone(), tag) };
+            let (port, denied) = (1000 + n, [format!("tag:t{}:25", n % tags), "tag:web:25".into()]);
+            let test = json!({"src": source, "accept": [format!("{example}:{port}")], "deny": denied});
+            (json!({"src": [source], "dst": [destination], "ip": [format!("tcp:{port}")]}), test)
+        };
+        let (mut grants, tests): (Vec<Value>, Vec<Value>) = (0..users).map(grant).unzip();
+        grants.extend([
+            json!({"src": ["autogroup:member"], "dst": ["autogroup:self"], "ip": ["*"]}),
+            json!({"src": ["autogroup:member"], "dst": ["tag:web", "autogroup:internet"], "ip": ["tcp:443"]}),
+            json!({"src": ["*"], "dst": ["tag:connector"], "ip": ["53"]}),
+            json!({"src": ["group:g0"], "dst": ["tag:web"], "ip": ["tcp:8080"]}),
+        ]);
+        let ssh = |from: String, to: String| json!({"action": "accept", "src": [from], "dst": [to], "users": ["ops"]});
+        let of_groups = (0..groups).map(|n| ssh(format!("group:g{n}"), format!("tag:t{n}")));
+        let members = |n: u64| -> Value { (0..20).map(|k| format!("u{}@", (n * 10 + k * 7) % users)).collect() };
+        let tag_names = (0..tags).map(|n| format!("tag:t{n}")).chain(["tag:web".into(), "tag:connector".into()]);
+        let apps = json!([{"name": "saas", "connectors": ["tag:connector"], "domains": ["saas.example"]}]);
+        let policy = json!({
+            "groups": Value::from_iter((0..groups).map(|n| (format!("group:g{n}"), members(n)))),
+            "tagOwners": Value::from_iter(tag_names.map(|tag| (tag, json!([])))),
+            "nodeAttrs": [{"target": ["*"], "app": {"tailscale.com/app-connectors": apps}}],
+            "grants": grants,
+            "ssh": Value::from_iter(of_groups.chain([ssh("autogroup:member".into(), "tag:web".into())])),
+            "tests": tests,
+        });
+        format!("{policy:#}")
+    }
+
+    fn join(&mut self, hostname: String, owner: Owner, routes: Vec<String>) {
+        let (id, mut key) = (NodeId(self.state.node_count() as u64 + 1), [7; 32]);
+        key[..8].copy_from_slice(&id.0.to_be_bytes());
+        let report = json!({"Hostname": hostname, "RoutableIPs": routes, "AppConnector": !routes.is_empty()});
+        let hostinfo = Hostinfo::parse(&report.to_string()).expect("a valid Hostinfo");
+        let routes: BTreeSet<_> = hostinfo.routable_ips.iter().copied().collect();
+        let registration = Registration::new(MachineKey(key), NodeKey(key), hostinfo, CapVer(142));
+        apply(&mut self.state, create_key(hostname.clone(), SECRET, owner));
+        apply(
+            &mut self.state,
+            Command::RegisterWithKey { prefix: hostname, hash: SecretHash::of(SECRET), registration },
+        );
+        if !routes.is_empty() {
+            apply(&mut self.state, Command::SetApprovedRoutes { id, routes });
+        }
+    }
+
+    fn budget(&self) -> Budget {
+        Budget::new(&self.state, Cancellation::default())
+    }
+
+    fn previews(&self, subject: &str) -> bool {
+        let budget = &self.budget();
+        preview(&self.policy, &self.state, &PreviewSubject::Named(subject.into()), budget)
+            .and_then(|matches| group_members(&self.policy, &self.state, &matches, budget))
+            .is_ok_and(|members| !members.is_empty())
+    }
 }

@@ -66,15 +66,28 @@ impl BitSet {
 
     /// Iterates over the elements in ascending order.
     pub fn iter(&self) -> impl Iterator<Item = usize> + '_ {
-        self.0.iter().enumerate().flat_map(|(index, &word)| {
-            let mut rest = word;
-            std::iter::from_fn(move || {
-                let bit = rest.trailing_zeros() as usize;
-                rest &= rest.wrapping_sub(1);
-                (bit < 64).then_some(index * 64 + bit)
-            })
-        })
+        elements(self.0.iter().copied())
     }
+
+    /// Iterates over the elements that `other` has too.
+    pub fn intersection<'s>(&'s self, other: &'s Self) -> impl Iterator<Item = usize> + 's {
+        elements(self.0.iter().zip(&other.0).map(|(a, b)| a & b))
+    }
+
+    /// Iterates over the elements that `other` lacks.
+    pub fn difference<'s>(&'s self, other: &'s Self) -> impl Iterator<Item = usize> + 's {
+        elements(self.0.iter().zip(other.0.iter().chain(std::iter::repeat(&0))).map(|(a, b)| a & !b))
+    }
+}
+
+fn elements(words: impl Iterator<Item = u64>) -> impl Iterator<Item = usize> {
+    words.enumerate().filter(|(_, word)| *word != 0).flat_map(|(index, mut rest)| {
+        std::iter::from_fn(move || {
+            let bit = rest.trailing_zeros() as usize;
+            rest &= rest.wrapping_sub(1);
+            (bit < 64).then_some(index * 64 + bit)
+        })
+    })
 }
 
 impl FromIterator<usize> for BitSet {
@@ -98,6 +111,8 @@ mod tests {
             assert!(x.iter().eq(a.iter().copied()));
             assert_eq!(x.intersects(&y), !a.is_disjoint(&b));
             assert_eq!(x.is_within(&y), a.is_subset(&b));
+            assert!(x.intersection(&y).eq(a.intersection(&b).copied()));
+            assert!(x.difference(&y).eq(a.difference(&b).copied()));
             assert_eq!(x.len(), a.len());
             assert_eq!(x == y, a == b);
             let mut both = x.clone();

@@ -93,6 +93,8 @@ struct StaleClasses {
     classes: BitSet,
     external_ranges: bool,
     changed: bool,
+    /// Whether nothing has been rendered yet, so that there is no need to list what is stale.
+    has_no_caches: bool,
 }
 
 impl Classes {
@@ -377,7 +379,7 @@ impl Classes {
                 self.empty += usize::from(class.nodes.is_empty());
                 classified.device.user().and_then(|user| self.of_user.remove(&(user, id)));
             }
-            if keeps_lists {
+            if keeps_lists || stale.has_no_caches {
                 continue;
             }
             for source in class.traits.listed_in.iter() {

@@ -315,7 +315,7 @@ fn tailnet(capture: &Value) -> (Tailnet, Vec<String>, Vec<Vec<IpNet>>) {
             id,
             owner,
             ips,
-            routes,
+            routes: routes.into_iter().collect(),
             exit: !exits.is_empty(),
             posture_attrs: MachineAttributes::default(),
             connector: false,

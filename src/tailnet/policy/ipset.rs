@@ -109,9 +109,14 @@ impl AddressSet {
 
     /// Returns true if the set has the address.
     pub fn contains(&self, ip: IpAddr) -> bool {
-        let (v6, bits, _) = bounds(ip.into());
-        let next = self.ranges.partition_point(|range| (range.0, range.2) < (v6, bits));
-        self.ranges.get(next).is_some_and(|range| (range.0, range.1) <= (v6, bits))
+        self.overlaps(ip.into())
+    }
+
+    /// Returns true if the set has any address of the range.
+    pub fn overlaps(&self, range: Range) -> bool {
+        let (v6, first, last) = bounds(range);
+        let next = self.ranges.partition_point(|range| (range.0, range.2) < (v6, first));
+        self.ranges.get(next).is_some_and(|range| (range.0, range.1) <= (v6, last))
     }
 
     /// Returns true if the set has all addresses of a family.
@@ -151,7 +156,7 @@ impl FromIterator<Range> for AddressSet {
     }
 }
 
-fn bounds(range: Range) -> (bool, u128, u128) {
+pub(super) fn bounds(range: Range) -> (bool, u128, u128) {
     let bits = |ip: IpAddr| match ip {
         IpAddr::V4(ip) => u128::from(ip.to_bits()),
         IpAddr::V6(ip) => ip.to_bits(),

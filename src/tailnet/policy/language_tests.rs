@@ -35,7 +35,7 @@ fn device(number: u64, owner: Owner, routes: &[&str]) -> Device {
         id: NodeId(number),
         owner,
         ips: ips.iter().map(|ip| ip.parse().expect("valid address")).collect(),
-        routes,
+        routes: routes.into_iter().collect(),
         exit: !exits.is_empty(),
         posture_attrs: MachineAttributes::default(),
         connector: false,

@@ -99,6 +99,7 @@ mod peer_access;
 mod peer_visibility;
 mod policy_tests;
 mod posture;
+mod prefix_map;
 mod program;
 mod ranges;
 mod reachability;
@@ -106,6 +107,7 @@ mod recording;
 #[cfg(test)]
 mod reference;
 pub mod regional;
+mod routes;
 mod selector;
 mod selector_set;
 #[cfg(test)]

@@ -69,7 +69,7 @@ impl Device {
             id: NodeId(0),
             owner: owner.clone(),
             ips: Vec::new(),
-            routes: Vec::new(),
+            routes: Default::default(),
             exit: false,
             posture_attrs: Default::default(),
             connector: false,

@@ -5,18 +5,22 @@
 
 mod apps;
 mod packets;
+mod reach;
 mod sessions;
 
 use super::alias::Alias;
+use super::bit_set::BitSet;
 use super::budget::{Budget, OverBudget};
 use super::classes::{ClassId, Classes};
 use super::errors::ErrorList;
 use super::hujson::Document;
 use super::posture::MachineAttributes;
 use super::reachability::Reachability;
-use super::tailnet::{PolicyService, Tailnet};
+use super::tailnet::{Device, PolicyService, Tailnet};
 use super::{Policy, PolicyError, membership};
+use foldhash::HashMap;
 use quorumscale_state::{ServiceName, State};
+use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
@@ -114,11 +118,12 @@ impl Policy {
             let names: Vec<Alias> = tests.iter().flat_map(|test| self.names_in(*test)).collect();
             // A test uses the attributes that it specifies, not those that nodes currently report.
             let posture_attrs = posture_attrs.cloned().unwrap_or_default();
-            let devices = || tailnet.with_posture_attrs(&posture_attrs).devices.into_iter();
+            let devices =
+                tailnet.devices.iter().map(|it| Device { posture_attrs: posture_attrs.clone(), ..it.clone() });
             // Each node gets a copy of the attributes.
             let copies = budget.fits(tailnet.devices.len() * posture_attrs.0.len() * posture_attrs.weight() * 32);
             let classes =
-                copies.and_then(|()| Classes::within(budget, self, &names, &users, devices(), &tailnet.services));
+                copies.and_then(|()| Classes::within(budget, self, &names, &users, devices, &tailnet.services));
             let classes = classes.map_err(|over| stopped(tests[0], over))?;
             let runner = Runner::new(self, &classes, state, missing_services, budget);
             for test in tests {
@@ -178,8 +183,11 @@ struct Runner<'p, 'c> {
     classes: &'c Classes,
     /// Has the guests and the applications, which classes don't depend on.
     state: &'c State,
-    /// The numbers of all classes.
-    class_ids: Vec<ClassId>,
+    /// The classes that each selector matches.
+    by_selector: HashMap<usize, BitSet>,
+    /// The classes that have an IPv4 address, and those that have an IPv6 address.
+    by_family: [BitSet; 2],
+    targets: RefCell<reach::TargetCache>,
     reachability: Reachability<'c>,
     /// For each class, one address of each family that its nodes have.
     addresses: BTreeMap<ClassId, Vec<IpAddr>>,
@@ -205,12 +213,18 @@ impl<'p, 'c> Runner<'p, 'c> {
                 }
             }
         }
-        let class_ids = addresses.keys().copied().collect();
+        let (mut by_selector, mut by_family) = (HashMap::<_, BitSet>::default(), <[BitSet; 2]>::default());
+        for (&class, ips) in &addresses {
+            classes.class(class).traits.bits.iter().for_each(|it| by_selector.entry(it).or_default().set(class));
+            ips.iter().for_each(|ip| by_family[usize::from(ip.is_ipv6())].set(class));
+        }
         Self {
             policy,
             classes,
             state,
-            class_ids,
+            by_selector,
+            by_family,
+            targets: RefCell::default(),
             reachability: Reachability::new(classes),
             addresses,
             missing_services,
@@ -219,10 +233,14 @@ impl<'p, 'c> Runner<'p, 'c> {
     }
 
     /// Returns the classes of the nodes that an alias in a test matches.
-    fn classes_of(&self, alias: &Alias) -> Result<Vec<ClassId>, OverBudget> {
-        self.budget.spend(50 + alias.name_len() + 2 * self.class_ids.len())?;
-        let includes = self.classes.program.selectors.includes(alias, &self.policy.names);
-        Ok(self.class_ids.iter().copied().filter(|class| includes(&self.classes.class(*class).traits.bits)).collect())
+    fn classes_of(&self, alias: &Alias) -> Result<BitSet, OverBudget> {
+        if *alias == Alias::Any {
+            self.budget.spend(2 * self.addresses.len())?;
+            return Ok(self.addresses.keys().copied().collect());
+        }
+        self.budget.spend(50 + alias.name_len() + self.addresses.len() / 64)?;
+        let selector = self.classes.program.selectors.of_name(alias, &self.policy.names);
+        Ok(selector.and_then(|selector| self.by_selector.get(&selector)).cloned().unwrap_or_default())
     }
 
     /// Records a failure for an assertion.

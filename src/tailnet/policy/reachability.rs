@@ -3,10 +3,13 @@
 use super::bit_set::BitSet;
 use super::budget::{Budget, OverBudget};
 use super::classes::{Classes, ClassifiedDevice};
+use super::ipset::AddressSet;
 use super::posture::{self, Postures};
-use super::program::{ClassTraits, CompiledRule, Destination, DestinationMatch, RuleEffect, SourceMatch};
-use super::ranges::{INTERNET, Range, TAILNET};
-use std::collections::HashMap;
+use super::prefix_map::PrefixMap;
+use super::program::{ClassTraits, DestinationMatch, RuleEffect, SourceMatch};
+use super::ranges::{INTERNET, TAILNET};
+use foldhash::HashMap;
+use quorumscale_state::UserId;
 use std::net::IpAddr;
 
 /// Evaluates the rules for individual addresses.
@@ -15,10 +18,33 @@ pub(super) struct Reachability<'c> {
     devices: HashMap<IpAddr, &'c ClassifiedDevice>,
     /// The selectors that match the service with each address.
     services: HashMap<IpAddr, &'c BitSet>,
-    /// The subnets that `*` includes as a source.
-    external_ranges: Vec<Range>,
-    /// The cost of scanning every destination.
-    scan_steps: usize,
+    /// The addresses that `*` includes as a source.
+    any: AddressSet,
+    /// The destinations that name nodes and services.
+    by_selector: HashMap<usize, Vec<Target>>,
+    by_prefix: PrefixMap<Target>,
+    /// `*`, `autogroup:internet` and `autogroup:self`.
+    wildcards: Vec<Target>,
+}
+
+/// A destination of a packet rule: the rule's number, and the position among its targets.
+type Target = (usize, usize);
+
+/// The destinations that include an address. Addresses with equal values are open to the same rules.
+#[derive(Debug, PartialEq, Eq, Hash)]
+pub(super) struct Destinations {
+    /// The destinations other than wildcards, in ascending order.
+    named: Vec<Target>,
+    is_on_internet: bool,
+    /// Whether a node or a service has the address.
+    is_assigned: bool,
+}
+
+impl Destinations {
+    /// Returns the memory that the list uses.
+    pub fn bytes(&self) -> usize {
+        size_of::<Target>() * self.named.capacity()
+    }
 }
 
 /// A packet's protocol and port.
@@ -41,29 +67,65 @@ impl<'c> Reachability<'c> {
             classified().flat_map(|classified| classified.device.ips.iter().map(|ip| (*ip, &**classified))).collect();
         let services = classes.services.iter();
         let services = services.flat_map(|known| known.service.ips.iter().map(|ip| (*ip, &known.bits))).collect();
-        let targets = classes.program.rules.iter().flat_map(|compiled| &compiled.targets);
-        let scan_steps = targets.map(|target| 2 + target.ports.len() / 4).sum();
-        Self { classes, devices, services, external_ranges: classes.external_ranges().copied().collect(), scan_steps }
+        let any = classes.external_ranges().copied().chain(TAILNET).collect();
+        let (by_selector, by_prefix, wildcards) = Default::default();
+        let mut new = Self { classes, devices, services, any, by_selector, by_prefix, wildcards };
+        let rules = classes.program.rules.iter().enumerate();
+        for (number, compiled) in rules.filter(|(_, compiled)| matches!(compiled.effect, RuleEffect::Packets(_))) {
+            for (position, target) in compiled.targets.iter().enumerate() {
+                match (&target.to, &target.node_selectors) {
+                    (DestinationMatch::Range(range), _) => new.by_prefix.add(*range, (number, position)),
+                    (DestinationMatch::Devices, Some(selectors)) => {
+                        selectors.iter().for_each(|it| new.by_selector.entry(it).or_default().push((number, position)));
+                    }
+                    _ => new.wildcards.push((number, position)),
+                }
+            }
+        }
+        new
     }
 
-    /// Returns the rules that allow the packet to reach an address, from any source.
-    pub fn rules_to(&self, to: IpAddr, packet: Packet<'_>, budget: &Budget) -> Result<Vec<usize>, OverBudget> {
-        budget.spend(self.scan_steps)?;
+    /// Returns the destinations that include an address, whatever their ports.
+    pub fn destinations(&self, to: IpAddr, budget: &Budget) -> Result<Destinations, OverBudget> {
         let bits = self.traits(to).map(|traits| &traits.bits).or_else(|| self.services.get(&to).copied());
-        let is_open = |compiled: &CompiledRule| {
-            let RuleEffect::Packets(protocol) = compiled.effect else { return false };
-            if packet.protocols.iter().any(|number| ICMP.contains(number)) {
-                return compiled.targets.iter().any(|target| is_at(target, to, bits));
-            }
-            let usual = || packet.protocols.iter().any(|number| DEFAULT_PROTOCOLS.contains(number));
-            let has_port = |target: &Destination| {
-                target.ports.iter().any(|ports| (ports.first..=ports.last).contains(&packet.port))
+        let by_name = bits.into_iter().flat_map(BitSet::iter).filter_map(|it| self.by_selector.get(&it)).flatten();
+        let mut named: Vec<Target> = by_name.chain(self.by_prefix.covering(to.into())).copied().collect();
+        budget.spend(50 + self.by_prefix.steps() + bits.map_or(0, |it| it.bytes() / 8 + it.len()) + 2 * named.len())?;
+        named.sort_unstable();
+        let is_on_internet = INTERNET.iter().any(|range| range.contains(to));
+        Ok(Destinations { named, is_on_internet, is_assigned: bits.is_some() })
+    }
+
+    /// Returns the rules that allow the packet to reach an address from any source, in ascending order.
+    pub fn rules_to(&self, to: &Destinations, packet: Packet<'_>, budget: &Budget) -> Result<Vec<usize>, OverBudget> {
+        let is_icmp = packet.protocols.iter().any(|number| ICMP.contains(number));
+        let is_usual = packet.protocols.iter().any(|number| DEFAULT_PROTOCOLS.contains(number));
+        let (mut rules, mut steps) = (Vec::new(), 10);
+        for &(number, position) in to.named.iter().chain(&self.wildcards) {
+            let compiled = &self.classes.program.rules[number];
+            let (target, RuleEffect::Packets(protocol)) = (&compiled.targets[position], &compiled.effect) else {
+                continue;
             };
-            protocol.map_or_else(usual, |protocol| packet.protocols.contains(&protocol))
-                && compiled.targets.iter().any(|target| is_at(target, to, bits) && has_port(target))
-        };
-        let rules = self.classes.program.rules.iter().enumerate();
-        Ok(rules.filter(|(_, compiled)| is_open(compiled)).map(|(number, _)| number).collect())
+            steps += 2 + target.ports.len() / 4;
+            let is_at = match target.to {
+                DestinationMatch::Internet => to.is_on_internet,
+                DestinationMatch::Devices => to.is_assigned,
+                DestinationMatch::Everything | DestinationMatch::Range(_) => true,
+            };
+            let has_protocol = || protocol.map_or(is_usual, |protocol| packet.protocols.contains(&protocol));
+            let has_port = || target.ports.iter().any(|ports| (ports.first..=ports.last).contains(&packet.port));
+            if is_at && (is_icmp || has_port() && has_protocol()) {
+                rules.push(number);
+            }
+        }
+        rules.sort_unstable();
+        rules.dedup();
+        budget.spend(steps).map(|()| rules)
+    }
+
+    /// Returns the user of the node with this address, if per-user rules apply to the node.
+    pub fn own_user(&self, ip: IpAddr) -> Option<UserId> {
+        self.traits(ip)?.own
     }
 
     /// Returns true if one of `rules`, which are a result of [`Self::rules_to`], accepts packets from an address.
@@ -103,9 +165,8 @@ impl<'c> Reachability<'c> {
         if traits.is_some_and(|traits| spec.any || traits.listed_in.has(source)) {
             return Ok(true);
         }
-        budget.spend(1 + spec.ranges.len() + if spec.any { self.external_ranges.len() } else { 0 })?;
-        let any = || TAILNET.iter().chain(&self.external_ranges).any(|range| range.contains(ip));
-        Ok(spec.everywhere || spec.any && any() || spec.ranges.iter().any(|range| range.contains(ip)))
+        budget.spend(1 + spec.ranges.len() + 10 * usize::from(spec.any))?;
+        Ok(spec.everywhere || spec.any && self.any.contains(ip) || spec.ranges.iter().any(|range| range.contains(ip)))
     }
 
     /// Returns whether both addresses belong to the same user, and the rule applies to that user.
@@ -120,15 +181,5 @@ impl<'c> Reachability<'c> {
 
     fn traits(&self, ip: IpAddr) -> Option<&'c ClassTraits> {
         self.devices.get(&ip).map(|classified| &*self.classes.class(classified.class).traits)
-    }
-}
-
-/// Returns true if a destination includes an address. `bits` are the selectors of its node or service.
-fn is_at(target: &Destination, ip: IpAddr, bits: Option<&BitSet>) -> bool {
-    match &target.to {
-        DestinationMatch::Everything => true,
-        DestinationMatch::Range(range) => range.contains(ip),
-        DestinationMatch::Internet => INTERNET.iter().any(|range| range.contains(ip)),
-        DestinationMatch::Devices => bits.is_some_and(|bits| target.is_at(bits)),
     }
 }

@@ -5,6 +5,7 @@ use super::alias::is_requested;
 use super::alias::{Alias, Names, domain_of};
 use super::bit_set::BitSet;
 use super::posture::{self, Postures};
+use super::prefix_map::PrefixMap;
 use super::ranges::Range;
 use super::tailnet::{Device, PolicyService, PolicyUser};
 use super::users::UserToken;
@@ -54,8 +55,11 @@ pub(super) struct Selectors {
     /// The keys of `by_name`, indexed by their lowercase form, because email addresses are case-insensitive.
     names: HashMap<String, BTreeSet<String>>,
     by_tag: HashMap<Tag, usize>,
-    /// The selectors that depend on addresses, routes or postures.
-    dynamic: Vec<(usize, Selector)>,
+    by_address: PrefixMap<usize>,
+    /// The selectors that only match nodes that forward traffic.
+    of_routers: Vec<(usize, Selector)>,
+    /// The number and the posture list of each [`Selector::Postured`], keyed by its inner selector.
+    postured: BTreeMap<Option<usize>, Vec<(usize, usize)>>,
     posture_numbers: BTreeMap<Postures, usize>,
     posture_lists: Vec<Postures>,
     /// The number of steps spent numbering the selectors.
@@ -68,7 +72,7 @@ const LOOKUP_STEPS: usize = 50;
 impl Selectors {
     /// Returns the address ranges that select nodes.
     pub fn ranges(&self) -> impl Iterator<Item = Range> {
-        self.dynamic.iter().filter_map(|(_, selector)| match selector {
+        self.numbers.keys().filter_map(|selector| match selector {
             Selector::In(range) => Some(*range),
             _ => None,
         })
@@ -90,10 +94,15 @@ impl Selectors {
         self.numbers == other.numbers && (self.posture_lists.is_empty() || same_postures())
     }
 
-    /// Returns the number of steps that [`Selectors::of_device`] takes for a node without routes, apart from postures.
+    /// Returns the number of steps that [`Selectors::of_device`] takes for any node, apart from evaluating postures.
     pub fn steps_per_device(&self) -> usize {
+        self.by_address.steps() + self.postured.values().map(Vec::len).sum::<usize>() / 2
+    }
+
+    /// Returns the additional steps for a node that forwards traffic, for each comparison in a search of its routes.
+    pub fn steps_per_router(&self) -> usize {
         let tags = |selector: &Selector| if let Selector::Router(tags, _) = selector { tags.len() } else { 0 };
-        self.dynamic.len() / 2 + self.dynamic.iter().map(|(_, selector)| tags(selector)).sum::<usize>()
+        self.of_routers.iter().map(|(_, selector)| 1 + tags(selector)).sum()
     }
 
     /// Returns the number of comparisons needed to evaluate all postures for one node.
@@ -116,11 +125,11 @@ impl Selectors {
                 }
             }
             Selector::Tag(tag) => drop(self.by_tag.insert(tag.clone(), number)),
-            Selector::In(_)
-            | Selector::RoutesTo(_)
-            | Selector::Exit
-            | Selector::Router(..)
-            | Selector::Postured(..) => self.dynamic.push((number, selector.clone())),
+            Selector::In(range) => self.by_address.add(*range, number),
+            Selector::RoutesTo(_) | Selector::Exit | Selector::Router(..) => {
+                self.of_routers.push((number, selector.clone()));
+            }
+            Selector::Postured(inner, list) => self.postured.entry(*inner).or_default().push((number, *list)),
             Selector::ProviderGroup(_)
             | Selector::Domain(_)
             | Selector::Role(_)
@@ -165,8 +174,13 @@ impl Selectors {
     /// [`Selectors::add_name`].
     pub fn includes(&self, alias: &Alias, names: &Names) -> impl Fn(&BitSet) -> bool + use<> {
         let is_any = *alias == Alias::Any;
-        let number = name_selector(alias, names).and_then(|selector| self.numbers.get(&selector).copied());
+        let number = self.of_name(alias, names);
         move |bits| is_any || number.is_some_and(|number| bits.has(number))
+    }
+
+    /// Returns the number that [`Selectors::add_name`] assigned to an alias.
+    pub fn of_name(&self, alias: &Alias, names: &Names) -> Option<usize> {
+        self.numbers.get(&name_selector(alias, names)?).copied()
     }
 
     /// Returns the selectors that match a user's nodes. `named` yields the names that resolve to this user.
@@ -196,17 +210,20 @@ impl Selectors {
             }
         };
         self.numbers.get(&kind).into_iter().for_each(|number| bits.set(*number));
-        let mut has_posture = vec![None; self.posture_lists.len()];
-        for (number, selector) in &self.dynamic {
+        device.ranges().flat_map(|ip| self.by_address.covering(ip)).for_each(|number| bits.set(*number));
+        if device.forwards() {
+            self.of_router(device, bits);
+        }
+        if !self.postured.is_empty() {
+            self.of_postures(device, bits);
+        }
+    }
+
+    fn of_router(&self, device: &Device, bits: &mut BitSet) {
+        for (number, selector) in &self.of_routers {
             let holds = match selector {
-                Selector::In(range) => device.is_in(range),
                 Selector::RoutesTo(range) => device.routes_to(range),
                 Selector::Exit => device.exit || device.connector,
-                // The inner selector has a lower number, so it has already been evaluated.
-                Selector::Postured(inner, list) => {
-                    inner.is_none_or(|inner| bits.has(inner))
-                        && *has_posture[*list].get_or_insert_with(|| device.has_posture(&self.posture_lists[*list]))
-                }
                 Selector::Router(tags, to) => {
                     tags.iter().any(|tag| device.has_tag(tag))
                         && to.as_ref().map_or(device.exit || device.connector, |range| device.routes_to(range))
@@ -219,14 +236,22 @@ impl Selectors {
         }
     }
 
+    /// Adds the selectors with postures to `bits`, which already holds their inner selectors.
+    fn of_postures(&self, device: &Device, bits: &mut BitSet) {
+        let mut has_posture = vec![None; self.posture_lists.len()];
+        let candidates: Vec<_> = bits.iter().map(Some).chain([None]).filter_map(|it| self.postured.get(&it)).collect();
+        for &(number, list) in candidates.into_iter().flatten() {
+            if *has_posture[list].get_or_insert_with(|| device.has_posture(&self.posture_lists[list])) {
+                bits.set(number);
+            }
+        }
+    }
+
     /// Returns the selectors that match a service by its name, tags or addresses.
     pub fn of_service(&self, service: &PolicyService) -> BitSet {
         let names = service.aliases.iter().filter_map(|name| self.numbers.get(&Selector::Service(name.clone())));
         let tags = service.tags.iter().filter_map(|tag| self.by_tag.get(tag));
-        let addresses = self.dynamic.iter().filter_map(|(number, selector)| match selector {
-            Selector::In(range) if service.ips.iter().any(|ip| range.contains(*ip)) => Some(number),
-            _ => None,
-        });
+        let addresses = service.ips.iter().flat_map(|ip| self.by_address.covering((*ip).into()));
         names.chain(tags).chain(addresses).copied().collect()
     }
 

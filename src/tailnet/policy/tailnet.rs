@@ -4,8 +4,8 @@ use super::Policy;
 use super::alias::autogroups_of;
 use super::posture::{MachineAttributes, Posture};
 use super::ranges::Range;
+use super::routes::Routes;
 use super::users::Bindings;
-use ipnet::IpNet;
 use quorumscale_state::{Node, NodeId, Owner, Service, ServiceName, State, Tag, User, UserId, policy_names};
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
@@ -40,7 +40,7 @@ pub(super) struct Device {
     pub owner: Owner,
     pub ips: Vec<IpAddr>,
     /// The advertised and approved subnet routes. Exit routes are excluded.
-    pub routes: Vec<IpNet>,
+    pub routes: Routes,
     /// Whether the node is an approved exit node.
     pub exit: bool,
     /// Whether the node is an app connector. Rules for the internet treat it like an exit node.
@@ -90,7 +90,7 @@ impl Tailnet {
         let mut all = self.clone();
         // Real node IDs count up from 1, so these cannot collide with them.
         for ((number, owner), ips) in (0..).zip(owners).zip(self.unused_addresses()) {
-            let (routes, posture_attrs) = (Vec::new(), MachineAttributes::default());
+            let (routes, posture_attrs) = (Routes::default(), MachineAttributes::default());
             all.devices.push(Device {
                 id: NodeId(u64::MAX - number),
                 owner,
@@ -137,13 +137,6 @@ impl Tailnet {
             v4.find(is_free).into_iter().chain(v6.find(is_free)).collect()
         })
     }
-
-    /// Returns a copy in which every node has the given posture attributes.
-    pub fn with_posture_attrs(&self, posture_attrs: &MachineAttributes) -> Self {
-        let mut all = self.clone();
-        all.devices.iter_mut().for_each(|device| device.posture_attrs = posture_attrs.clone());
-        all
-    }
 }
 
 impl PolicyService {
@@ -177,6 +170,7 @@ impl Device {
     pub fn of(state: &State, node: &Node, policy: &Policy) -> Self {
         let (exits, routes): (Vec<_>, Vec<_>) =
             state.effective_routes(node).into_iter().partition(|route| route.prefix_len() == 0);
+        let routes = Routes::from_iter(routes);
         let (ips, connector) = (node.addresses().collect(), policy.is_connector(node));
         let posture_attrs = if policy.uses_postures() {
             MachineAttributes::of(state, node, policy)
@@ -217,6 +211,11 @@ impl Device {
 
     /// Returns whether the node routes to part of the range.
     pub fn routes_to(&self, range: &Range) -> bool {
-        self.routes.iter().any(|route| Range::from(*route).overlaps(range))
+        self.routes.overlap(*range)
+    }
+
+    /// Returns whether the node forwards traffic to any subnet or to the internet.
+    pub fn forwards(&self) -> bool {
+        self.exit || self.connector || self.routes.cover_any()
     }
 }

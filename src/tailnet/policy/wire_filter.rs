@@ -188,7 +188,7 @@ impl ClassFilter {
         let mut hasher = DefaultHasher::new();
         (self.hash, device.connector).hash(&mut hasher);
         if !self.is_shared() {
-            (&device.ips, &device.routes).hash(&mut hasher);
+            (&device.ips, &*device.routes).hash(&mut hasher);
         }
         for (sources, rest) in services::rules(classes, device.id) {
             (sources.hash, rest).hash(&mut hasher);

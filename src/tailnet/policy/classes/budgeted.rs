@@ -21,6 +21,8 @@ use std::collections::HashSet;
 const BYTES_PER_ENTRY: usize = 80;
 /// The cost of adding one node to the persistent maps.
 const DEVICE_STEPS: usize = 300;
+/// The cost of adding a route to the sources of `*`.
+const ROUTE_STEPS: usize = 20;
 
 impl Classes {
     /// Classifies `devices`. Classes also distinguish the `extra` names, which rules may not mention.
@@ -57,7 +59,7 @@ impl Classes {
         budget.spend(compile_steps(&program))?;
         let (selector_steps, posture_steps) =
             (program.selectors.steps_per_device(), program.selectors.posture_weight() * 10);
-        let own_steps = own_steps(&program);
+        let (own_steps, router_steps) = (own_steps(&program), program.selectors.steps_per_router());
         let mut bytes = policy.size * BYTES_PER_ENTRY;
         let mut classes = Self { users: users.clone(), ..Self::without_devices(program) };
         for service in services {
@@ -70,9 +72,13 @@ impl Classes {
             budget.fits(bytes)?;
         }
         for device in devices {
-            budget.spend(DEVICE_STEPS + own_steps + selector_steps * (1 + device.routes.len()))?;
+            budget.spend(DEVICE_STEPS + own_steps + selector_steps + ROUTE_STEPS * device.routes.len())?;
+            if device.forwards() {
+                budget.spend(router_steps * (1 + (1 + device.routes.len()).ilog2() as usize))?;
+            }
             budget.spend(posture_steps.saturating_mul(device.posture_attrs.weight()))?;
-            let (id, known, stale) = (device.id, classes.classes.len(), &mut StaleClasses::default());
+            let (id, known) = (device.id, classes.classes.len());
+            let stale = &mut StaleClasses { has_no_caches: true, ..StaleClasses::default() };
             if let Some(user) = device.user().filter(|user| !classes.user_bits.contains_key(user)) {
                 classes.update_user(user, stale);
                 bytes += classes.user_bits.get(&user).map_or(0, |bits| bits.bytes());

@@ -222,7 +222,8 @@ impl Blocks {
         let budget = permits.budget;
         // Destinations with the same permits are compared once.
         let mut by_permits: HashMap<([Vec<Permit>; 2], bool), BitSet> = HashMap::new();
-        for (number, endpoint) in endpoints.all.iter().enumerate() {
+        for alike in permits.alike()? {
+            let (number, endpoint) = (alike[0], &endpoints.all[alike[0]]);
             let both = permits.to(number)?;
             if endpoint.is_shared {
                 for (kind, _) in differences(&permits.own(number, &both)?) {
@@ -237,7 +238,8 @@ impl Blocks {
                         endpoints.set_bytes() + size_of::<Permit>() * (key.0[0].capacity() + key.0[1].capacity()),
                     )?;
                 }
-                by_permits.entry(key).or_default().set(number);
+                let to = by_permits.entry(key).or_default();
+                alike.into_iter().for_each(|number| to.set(number));
             }
         }
         by_permits

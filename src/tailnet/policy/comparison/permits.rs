@@ -5,6 +5,7 @@ use super::super::budget::{Budget, OverBudget};
 use super::super::classes::Classes;
 use super::super::document_rules::{CheckPeriod, Ports, SshRule, SshUser};
 use super::super::parse::DEFAULT_CHECK_PERIOD;
+use super::super::prefix_map::PrefixMap;
 use super::super::program::{COMPANIONS, Destination, DestinationMatch, RuleEffect, SourceSpec};
 use super::super::ranges::{INTERNET, Range};
 use super::endpoints::{Endpoint, EndpointKind, Endpoints};
@@ -45,6 +46,8 @@ pub(super) struct Permits<'p> {
     sides: [Side<'p>; 2],
     sets: Numbered<BitSet>,
     services: Numbered<Service>,
+    /// The endpoints that contain only one user's nodes.
+    by_user: HashMap<UserId, Vec<usize>>,
     own_sets: HashMap<UserId, usize>,
     own: HashMap<usize, [Access; 2]>,
     pub budget: &'p Budget,
@@ -57,6 +60,38 @@ struct Side<'p> {
     classes: &'p Classes,
     /// The set of endpoints that each of the program's sources matches.
     sources: Vec<usize>,
+    /// Each range in a destination, with its rule.
+    by_prefix: PrefixMap<(Range, usize)>,
+    /// The rules for `*` and for the internet.
+    wildcards: Vec<usize>,
+}
+
+impl<'p> Side<'p> {
+    fn new(classes: &'p Classes, sources: Vec<usize>) -> Self {
+        let (mut by_prefix, mut wildcards) = (PrefixMap::default(), Vec::new());
+        for (number, rule) in classes.program.rules.iter().enumerate() {
+            for target in &rule.targets {
+                match target.to {
+                    DestinationMatch::Range(range) => by_prefix.add(range, (range, number)),
+                    DestinationMatch::Everything | DestinationMatch::Internet => wildcards.push(number),
+                    DestinationMatch::Devices => {}
+                }
+            }
+        }
+        wildcards.dedup();
+        Self { classes, sources, by_prefix, wildcards }
+    }
+
+    /// Returns the rules that may include a subnet or the internet.
+    fn external_rules(&self, kind: EndpointKind) -> Vec<usize> {
+        let mut rules = self.wildcards.clone();
+        if let EndpointKind::Range(range) = kind {
+            rules.extend(self.by_prefix.covering(range).map(|(_, number)| *number));
+        }
+        rules.sort_unstable();
+        rules.dedup();
+        rules
+    }
 }
 
 /// Assigns a number to each distinct value.
@@ -91,11 +126,39 @@ impl<'p> Permits<'p> {
                 sources.push(sets.number(set));
                 budget.keep(if sets.all.len() > known { bytes } else { 0 })?;
             }
-            Ok(Side { classes, sources })
+            Ok(Side::new(classes, sources))
         };
         let sides = [side(sides[0])?, side(sides[1])?];
         let (services, own_sets, own) = (Numbered::new(), HashMap::new(), HashMap::new());
-        Ok(Self { endpoints, sides, sets, services, own_sets, own, budget })
+        let mut by_user = HashMap::<_, Vec<_>>::new();
+        for (number, endpoint) in endpoints.all.iter().enumerate() {
+            endpoint.user.into_iter().for_each(|user| by_user.entry(user).or_default().push(number));
+        }
+        Ok(Self { endpoints, sides, sets, services, by_user, own_sets, own, budget })
+    }
+
+    /// Partitions the endpoints into lists that have the same permits. App connectors add thousands of subnets, of
+    /// which the rules distinguish only a few.
+    pub fn alike(&self) -> Result<Vec<Vec<usize>>, OverBudget> {
+        let steps: usize = self.sides.iter().map(|side| 10 + side.by_prefix.steps()).sum();
+        self.budget.spend(self.endpoints.all.len() * steps)?;
+        let (mut lists, mut positions) = (Vec::<Vec<usize>>::new(), HashMap::new());
+        for (number, endpoint) in self.endpoints.all.iter().enumerate() {
+            let position = match endpoint.kind {
+                // The longest prefix that covers a subnet determines the others.
+                EndpointKind::Range(range) => {
+                    let is_on_internet = INTERNET.iter().any(|part| part.covers(&range));
+                    let longest = self.sides.each_ref().map(|side| side.by_prefix.covering(range).next());
+                    *positions.entry((longest, is_on_internet)).or_insert(lists.len())
+                }
+                _ => lists.len(),
+            };
+            match lists.get_mut(position) {
+                Some(list) => list.push(number),
+                None => lists.push(vec![number]),
+            }
+        }
+        Ok(lists)
     }
 
     /// Returns the sorted permits at an endpoint under the old and the new policy.
@@ -201,9 +264,7 @@ impl<'p> Permits<'p> {
         if let Some(known) = self.own_sets.get(&user) {
             return Ok(*known);
         }
-        self.budget.spend(self.endpoints.all.len())?;
-        let all = self.endpoints.all.iter().enumerate();
-        let set: BitSet = all.filter(|(_, endpoint)| endpoint.user == Some(user)).map(|(number, _)| number).collect();
+        let set: BitSet = self.by_user.get(&user).into_iter().flatten().copied().collect();
         self.budget.keep(2 * set.bytes())?;
         let number = self.sets.number(set);
         self.own_sets.insert(user, number);
@@ -211,7 +272,7 @@ impl<'p> Permits<'p> {
     }
 
     fn of_rules(&mut self, side: usize, endpoint: usize) -> Result<Vec<Permit>, OverBudget> {
-        let Side { classes, sources } = &self.sides[side];
+        let Side { classes, sources, .. } = &self.sides[side];
         let (classes, endpoint) = (*classes, &self.endpoints.all[endpoint]);
         let program = &classes.program;
         let traits = match endpoint.kind {
@@ -225,7 +286,7 @@ impl<'p> Permits<'p> {
         let rules = match traits {
             Some(traits) => &traits.rules,
             None => {
-                all = (0..program.rules.len()).collect();
+                all = self.sides[side].external_rules(endpoint.kind);
                 &all
             }
         };
@@ -251,7 +312,7 @@ impl<'p> Permits<'p> {
 
     /// Returns the permits at one of [`Endpoints::services`].
     fn of_service(&mut self, side: usize, service: usize) -> Result<Vec<Permit>, OverBudget> {
-        let Side { classes, sources } = &self.sides[side];
+        let Side { classes, sources, .. } = &self.sides[side];
         let compiled = classes.services.get(&self.endpoints.services[service]);
         let mut found = Vec::new();
         for (_, rule, target) in compiled.into_iter().flat_map(|compiled| compiled.targets(&classes.program)) {
@@ -384,10 +445,12 @@ fn is_at(classes: &Classes, endpoint: &Endpoint, target: &Destination) -> bool {
 /// An index for finding the endpoints that a source matches.
 struct SourceIndex<'p> {
     endpoints: &'p Endpoints,
-    /// The subnets behind routers.
-    external_ranges: Vec<Range>,
-    /// The number of endpoints that are ranges.
-    ranges: usize,
+    /// The endpoints of `*`: all nodes, and the subnets behind routers.
+    any: BitSet,
+    /// All endpoints other than services, which are never sources.
+    everywhere: BitSet,
+    /// The endpoints that are ranges, in ascending order.
+    by_range: Vec<(Range, usize)>,
     by_selector: Vec<BitSet>,
     by_ip: Vec<(IpAddr, usize)>,
 }
@@ -410,22 +473,29 @@ impl<'p> SourceIndex<'p> {
             }
         }
         by_ip.sort_unstable();
-        let ranges = endpoints.all.iter().filter(|endpoint| matches!(endpoint.kind, EndpointKind::Range(_))).count();
-        Ok(Self {
-            endpoints,
-            external_ranges: classes.external_ranges().copied().collect(),
-            ranges,
-            by_selector,
-            by_ip,
-        })
+        let (any, everywhere, by_range) = Default::default();
+        let mut index = Self { endpoints, any, everywhere, by_range, by_selector, by_ip };
+        let mut any = BitSet::default();
+        for (number, endpoint) in endpoints.all.iter().enumerate() {
+            match endpoint.kind {
+                EndpointKind::Nodes(_) => any.set(number),
+                EndpointKind::Range(range) => index.by_range.push((range, number)),
+                EndpointKind::Internet => {}
+                EndpointKind::Service(_) => continue,
+            }
+            index.everywhere.set(number);
+        }
+        index.by_range.sort_unstable();
+        classes.external_ranges().try_for_each(|subnet| index.add_covered(&mut any, subnet, budget))?;
+        Ok(Self { any, ..index })
     }
 
     fn find(&self, spec: &SourceSpec, budget: &Budget) -> Result<BitSet, OverBudget> {
-        let covering = spec.ranges.len() + if spec.any { self.external_ranges.len() } else { 0 };
-        budget.spend(
-            self.endpoints.all.len() + spec.owners.len() * self.endpoints.set_bytes() / 8 + self.ranges * covering,
-        )?;
-        let mut found = BitSet::default();
+        budget.spend((2 + spec.owners.len()) * self.endpoints.set_bytes() / 8)?;
+        if spec.everywhere {
+            return Ok(self.everywhere.clone());
+        }
+        let mut found = if spec.any { self.any.clone() } else { BitSet::default() };
         for selector in spec.owners.iter() {
             self.by_selector.get(selector).into_iter().for_each(|endpoints| found.add(endpoints));
         }
@@ -434,24 +504,18 @@ impl<'p> SourceIndex<'p> {
             let inside = self.by_ip[start..].iter().take_while(|(ip, _)| range.contains(*ip));
             budget.spend(10 + inside.clone().count())?;
             inside.for_each(|(_, endpoint)| found.set(*endpoint));
-        }
-        for (number, endpoint) in self.endpoints.all.iter().enumerate() {
-            let is_part = match endpoint.kind {
-                EndpointKind::Nodes(_) => spec.any || spec.everywhere,
-                EndpointKind::Range(range) => spec.everywhere || self.has(spec, &range),
-                EndpointKind::Internet => spec.everywhere,
-                EndpointKind::Service(_) => false,
-            };
-            if is_part {
-                found.set(number);
-            }
+            self.add_covered(&mut found, range, budget)?;
         }
         Ok(found)
     }
 
-    fn has(&self, spec: &SourceSpec, range: &Range) -> bool {
-        let behind_routers = || self.external_ranges.iter().any(|subnet| subnet.covers(range));
-        spec.ranges.iter().any(|other| other.covers(range)) || (spec.any && behind_routers())
+    /// Adds the endpoints that are ranges within `outer`.
+    fn add_covered(&self, found: &mut BitSet, outer: &Range, budget: &Budget) -> Result<(), OverBudget> {
+        let start = self.by_range.partition_point(|(range, _)| range.first < outer.first);
+        let inside = self.by_range[start..].iter().take_while(|(range, _)| outer.contains(range.first));
+        budget.spend(20 + inside.clone().count())?;
+        inside.filter(|(range, _)| outer.covers(range)).for_each(|(_, endpoint)| found.set(*endpoint));
+        Ok(())
     }
 }
 
@@ -570,4 +634,53 @@ fn minus(ports: &[(u16, u16)], removed: &[(u16, u16)]) -> Vec<(u16, u16)> {
         }
     }
     left
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Policy;
+    use crate::reference::seeded::Seeded;
+    use crate::tailnet::Tailnet;
+
+    #[test]
+    fn indexes_match_a_scan_of_the_endpoints() {
+        for seed in 0..30 {
+            let random = &mut Seeded(seed);
+            let state = random.state();
+            let [old, new] = [(); 2].map(|()| {
+                let policy = Policy::parse(&random.policy().to_string()).expect("a valid policy");
+                Classes::of(&policy, Tailnet::of(&state, &policy))
+            });
+            let budget = &Budget::of(&state);
+            let endpoints = &Endpoints::of(&old, &new, budget).unwrap();
+            let mut permits = Permits::new(endpoints, [&old, &new], budget).unwrap();
+            let lists = permits.alike().unwrap();
+            assert!(BitSet::from_iter(lists.concat()).iter().eq(0..endpoints.all.len()), "seed {seed}");
+            for pair in lists.iter().flat_map(|list| list.windows(2)) {
+                assert_eq!(permits.to(pair[0]), permits.to(pair[1]), "seed {seed}");
+            }
+            for endpoint in endpoints.all.iter().filter(|it| !matches!(it.kind, EndpointKind::Nodes(_))) {
+                let applies = |n: &usize| old.program.rules[*n].targets.iter().any(|it| is_at(&old, endpoint, it));
+                let indexed = permits.sides[0].external_rules(endpoint.kind).into_iter().filter(applies);
+                assert!(indexed.eq((0..old.program.rules.len()).filter(applies)), "seed {seed}");
+            }
+            for (spec, set) in old.program.sources.iter().zip(&permits.sides[0].sources) {
+                let ranges = || spec.ranges.iter().chain(old.external_ranges().filter(|_| spec.any));
+                let includes = |endpoint: &Endpoint| match endpoint.kind {
+                    EndpointKind::Service(_) => false,
+                    _ if spec.everywhere => true,
+                    EndpointKind::Nodes(node) => {
+                        let device = &old.classified(node).unwrap().device;
+                        let is_in = spec.ranges.iter().any(|range| device.is_in(range));
+                        spec.any || is_in || spec.owners.intersects(&old.bits_of(device))
+                    }
+                    EndpointKind::Range(range) => ranges().any(|outer| outer.covers(&range)),
+                    EndpointKind::Internet => false,
+                };
+                let expected = (0..endpoints.all.len()).filter(|number| includes(&endpoints.all[*number]));
+                assert_eq!(permits.sets.all[*set], expected.collect(), "seed {seed}: {spec:?}");
+            }
+        }
+    }
 }

@@ -92,8 +92,7 @@ pub(super) fn behind(mut router: Device, route: IpNet, ip: IpAddr) -> Subject {
     if route.prefix_len() == 0 {
         router.exit = true;
     } else if !router.routes.contains(&route) {
-        router.routes.push(route);
-        router.routes.sort();
+        router.routes = router.routes.iter().copied().chain([route]).collect();
     }
     Subject { ips: vec![ip], device: Some(router), routed: true }
 }

@@ -7,9 +7,11 @@ use super::super::alias::Alias;
 use super::super::bit_set::BitSet;
 use super::super::budget::{Budget, OverBudget};
 use super::super::document_rules::Rule;
-use super::super::membership::Membership;
-use super::super::parse;
-use super::super::ranges::INTERNET;
+use super::super::ipset::AddressSet;
+use super::super::membership::{self, Membership};
+use super::super::ranges::{INTERNET, Range};
+use super::super::tailnet::PolicyUser;
+use super::super::{Policy, parse};
 use super::access::read_destination;
 use super::rule_location::RuleLocations;
 use super::subject::{Subject, find_user, unknown_user};
@@ -75,11 +77,17 @@ pub fn preview(
     let membership = &Membership::new(named, &policy.names, &explainer.users);
     let service = service
         .map(|name| state.service(&name).map_or_else(|| vec![name.clone()], |it| policy_names::of_service(state, it)));
+    // A rule applies if it matches any part, and only `autogroup:self` depends on the kind of owner.
+    let (personal, others): (Vec<_>, Vec<_>) =
+        ends.iter().partition(|(owner, _)| matches!(owner, Some(Owner::User(_))));
     let mut endpoints = Vec::new();
-    for (owner, ips) in ends {
-        let selectors = owner.as_ref().map(|owner| membership.of_owner(owner)).unwrap_or_default();
-        budget.keep(200 + selectors.bytes())?;
-        let is_personal = matches!(owner, Some(Owner::User(_)));
+    for (ends, is_personal) in [(personal, true), (others, false)].into_iter().filter(|(ends, _)| !ends.is_empty()) {
+        let mut selectors = BitSet::default();
+        for owner in ends.iter().filter_map(|(owner, _)| owner.as_ref()) {
+            selectors.add(&membership.of_owner(owner));
+            budget.spend(100 + selectors.bytes() / 8)?;
+        }
+        let ips = ends.iter().flat_map(|(_, ips)| ips).map(|ip| Range::from(*ip)).collect();
         endpoints.push(Endpoint { membership, selectors, is_personal, service: service.clone(), ips, budget });
     }
     let locations = RuleLocations::of(&explainer.text);
@@ -104,7 +112,8 @@ pub fn group_members(
     budget: &Budget,
 ) -> Result<BTreeMap<String, Vec<String>>, ExplainError> {
     let state = &*policy_names::for_text(state, text);
-    let Explainer { policy, users, .. } = Explainer::new(text, state, budget)?;
+    let policy = Policy::parse_submitted(text, state)?;
+    let users = membership::index(&state.users().map(|user| PolicyUser::of(state, user)).collect::<Vec<_>>());
     let sources = matches.iter().flat_map(|found| &found.users);
     let groups: BTreeMap<String, Alias> = sources
         .filter_map(|name| Some((name.clone(), policy.names.alias(name).ok()?)))
@@ -184,16 +193,16 @@ fn aliases(rule: &Rule) -> impl Iterator<Item = &Alias> {
     rule.sources.iter().chain(destinations)
 }
 
-/// The owner and the addresses of a preview's subject.
+/// The owners and the addresses of some parts of a preview's subject.
 struct Endpoint<'e> {
     membership: &'e Membership<'e>,
-    /// The selectors that match the owner.
+    /// The selectors that match any of the owners.
     selectors: BitSet,
-    /// Whether the owner is a user.
+    /// Whether the owners are users.
     is_personal: bool,
     /// The names that mean the service in the policy.
     service: Option<Vec<ServiceName>>,
-    ips: Vec<IpAddr>,
+    ips: AddressSet,
     budget: &'e Budget,
 }
 
@@ -222,13 +231,14 @@ impl Endpoint<'_> {
     }
 
     fn is_in(&self, alias: &Alias) -> Result<bool, OverBudget> {
-        self.budget.spend(50 + alias.name_len() + alias.members().len() * self.ips.len())?;
-        let has_address = |alias: &Alias| alias.net().is_some_and(|net| self.ips.iter().any(|ip| net.contains(ip)));
+        self.budget
+            .spend(50 + alias.name_len() + alias.members().len() * (2 + (1 + self.ips.len()).ilog2() as usize))?;
+        let has_address = |alias: &Alias| alias.net().is_some_and(|net| self.ips.overlaps(net.into()));
         Ok(match alias {
             Alias::Any | Alias::DangerAll => true,
             Alias::Service(name) => self.service.as_ref().is_some_and(|names| names.contains(name)),
             Alias::Tagged if self.service.is_some() => false,
-            Alias::Internet => self.ips.iter().any(|ip| INTERNET.iter().any(|range| range.contains(*ip))),
+            Alias::Internet => INTERNET.iter().any(|range| self.ips.overlaps(*range)),
             alias => alias.members().iter().any(has_address) || self.membership.includes(alias)(&self.selectors),
         })
     }

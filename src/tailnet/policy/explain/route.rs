@@ -165,7 +165,7 @@ fn uses(explainer: &Explainer, locations: &RuleLocations, id: NodeId, net: IpNet
     let Some(router) = devices.iter_mut().find(|device| device.id == id) else { return Ok(Vec::new()) };
     match net.prefix_len() {
         0 => router.exit = true,
-        _ => router.routes = vec![net],
+        _ => router.routes = [net].into_iter().collect(),
     }
     let router = router.clone();
     uses_of(explainer, locations, &devices, &router, &[net])

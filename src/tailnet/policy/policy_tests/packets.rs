@@ -5,8 +5,9 @@ use super::super::budget::OverBudget;
 use super::super::document_rules::PolicyTest;
 use super::super::parse::{self, PortError, RuleError, host_and_ports};
 use super::super::reachability::Packet;
+use super::reach::{Addresses, TargetGroup};
 use super::{Assertion, Runner, TestId};
-use std::net::IpAddr;
+use std::rc::Rc;
 
 const TCP: u8 = 6;
 const UDP: u8 = 17;
@@ -68,7 +69,7 @@ impl<'p> Runner<'p, '_> {
                 self.app_test(assertion, &alias, app.as_str())?;
                 continue;
             }
-            match self.targets(destination, &alias, &sources)? {
+            match self.targets(destination, source, &alias)? {
                 Ok((_, port)) if (port != 0) != parse::has_ports(protocols[0]) => {
                     let error = if port == 0 { InvalidTest::MissingPort } else { InvalidTest::UnexpectedPort };
                     self.fail(assertion, || format!("{source} -> {destination}: {error}"))?;
@@ -93,9 +94,9 @@ impl<'p> Runner<'p, '_> {
     }
 
     /// Returns representative addresses for an alias, or `None` if it is an unknown user or a whole prefix.
-    fn addresses_of(&self, alias: &Alias) -> Result<Option<Vec<IpAddr>>, OverBudget> {
+    fn addresses_of(&self, alias: &Alias) -> Result<Option<Addresses>, OverBudget> {
         if let Some(net) = alias.net() {
-            return Ok((net.prefix_len() == net.max_prefix_len()).then(|| vec![net.addr()]));
+            return Ok((net.prefix_len() == net.max_prefix_len()).then(|| Addresses::Listed(vec![net.addr()])));
         }
         if let Some(name) = alias.service() {
             let renamed = || self.classes.services.iter().find(|known| known.service.aliases.contains(name));
@@ -104,31 +105,29 @@ impl<'p> Runner<'p, '_> {
                 .filter(|known| known.service.aliases.contains(name))
                 .or_else(renamed)
                 .or(own)
-                .map(|known| known.service.ips.clone()));
+                .map(|known| Addresses::Listed(known.service.ips.clone())));
         }
         let classes = self.classes_of(alias)?;
-        self.budget.spend(10 * classes.len())?;
         // Every user has a placeholder node.
-        if classes.is_empty() && matches!(alias, Alias::User(_)) {
+        if classes.len() == 0 && matches!(alias, Alias::User(_)) {
             return Ok(None);
         }
-        Ok(Some(classes.iter().flat_map(|class| &self.addresses[class]).copied().collect()))
+        Ok(Some(Addresses::Classes(classes)))
     }
 
     /// Returns the addresses and the port of a destination, or why it is not valid in a test.
-    fn targets(&self, destination: &str, source: &Alias, sources: &[IpAddr]) -> Result<Targets, OverBudget> {
-        Ok(match self.parse_destination(destination) {
-            Err(error) => Err(error),
-            Ok((_, Alias::SelfOwned, port)) if source.is_user_owned() => {
-                self.budget.spend(sources.len())?;
-                Ok((sources.to_vec(), port))
-            }
-            Ok((_, Alias::SelfOwned, _)) => Err(InvalidTest::SelfWithoutUser),
-            Ok((name, alias, port)) => {
-                let is_wildcard = matches!(alias, Alias::Any | Alias::Internet | Alias::DangerAll);
-                let targets = if is_wildcard { None } else { self.addresses_of(&alias)? };
-                targets.map(|targets| (targets, port)).ok_or(InvalidTest::NoAddresses(name))
-            }
+    fn targets(&self, destination: &str, source_name: &str, source: &Alias) -> Result<Targets, OverBudget> {
+        let (name, alias, port) = match self.parse_destination(destination) {
+            Err(error) => return Ok(Err(error)),
+            Ok((_, Alias::SelfOwned, port)) if source.is_user_owned() => (source_name.into(), source.clone(), port),
+            Ok((_, Alias::SelfOwned, _)) => return Ok(Err(InvalidTest::SelfWithoutUser)),
+            Ok(parsed) => parsed,
+        };
+        let is_wildcard = matches!(alias, Alias::Any | Alias::Internet | Alias::DangerAll);
+        let addresses = if is_wildcard { None } else { self.addresses_of(&alias)? };
+        Ok(match addresses {
+            Some(addresses) => Ok((self.target_groups(name, &addresses)?, port)),
+            None => Err(InvalidTest::NoAddresses(name)),
         })
     }
 
@@ -146,31 +145,9 @@ impl<'p> Runner<'p, '_> {
         }
         Ok((name, alias, port))
     }
-
-    /// Returns true if every source reaches every target of its family, or with `must_reach` false, if none does.
-    fn holds(
-        &self,
-        must_reach: bool,
-        sources: &[IpAddr],
-        targets: &[IpAddr],
-        packet: Packet,
-    ) -> Result<bool, OverBudget> {
-        let mut has_pair = false;
-        for to in targets {
-            let rules = self.reachability.rules_to(*to, packet, self.budget)?;
-            self.budget.spend(sources.len())?;
-            for from in sources.iter().filter(|from| from.is_ipv4() == to.is_ipv4()) {
-                if self.reachability.reaches(*from, *to, &rules, self.budget)? != must_reach {
-                    return Ok(false);
-                }
-                has_pair = true;
-            }
-        }
-        Ok(has_pair || !must_reach)
-    }
 }
 
-type Targets = Result<(Vec<IpAddr>, u16), InvalidTest>;
+type Targets = Result<(Rc<[TargetGroup]>, u16), InvalidTest>;
 
 /// Splits a test's destination. Unlike in a rule, the port may be 0.
 pub(super) fn name_and_port(destination: &str) -> Result<(String, u16), InvalidTest> {

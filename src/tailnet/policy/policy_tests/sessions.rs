@@ -39,7 +39,7 @@ impl<'p, 'c> Runner<'p, 'c> {
         if lists.iter().all(|(_, list)| list.is_empty()) {
             return self.fail_all(assertions, &format!("{source}: a test needs \"accept\", \"deny\" or \"check\""));
         }
-        let from = self.policy.names.alias(source).map_or(Ok(Vec::new()), |alias| self.classes_of(&alias))?;
+        let from = self.policy.names.alias(source).map_or(Ok(Vec::new()), |alias| self.class_list(&alias))?;
         if from.is_empty() {
             return self.fail_all(assertions, &format!("{source}: the source does not match any node"));
         }
@@ -55,7 +55,7 @@ impl<'p, 'c> Runner<'p, 'c> {
                 _ => ("DENIED", &[Decision::Deny]),
             };
             for (name, alias) in destinations {
-                let to = if *alias == Alias::SelfOwned { from.clone() } else { self.classes_of(alias)? };
+                let to = if *alias == Alias::SelfOwned { from.clone() } else { self.class_list(alias)? };
                 let got = match self.unexpected_decision(&rules, &from, &to, accepted)? {
                     None => continue,
                     Some(Decision::Accept) => "ALLOWED via accept",
@@ -66,6 +66,11 @@ impl<'p, 'c> Runner<'p, 'c> {
             }
         }
         Ok(assertions)
+    }
+
+    fn class_list(&self, alias: &Alias) -> Result<Vec<ClassId>, OverBudget> {
+        let classes: Vec<ClassId> = self.classes_of(alias)?.iter().collect();
+        self.budget.spend(classes.len()).map(|()| classes)
     }
 
     /// Returns the rules that let anyone log in as `login`, in the order in which they apply.

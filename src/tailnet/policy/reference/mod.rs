@@ -3,7 +3,9 @@
 
 mod compile;
 mod filter;
+mod indexes;
 mod random;
+pub(crate) mod seeded;
 mod ssh;
 
 use super::Policy;
