@@ -12,7 +12,7 @@
 mod tailnet;
 
 use quorumscale_policy::comparison::compare;
-use quorumscale_policy::explain::{PreviewSubject, group_members, preview};
+use quorumscale_policy::explain::{Explanation, PreviewSubject, Question, explain, group_members, preview};
 use quorumscale_policy::{Budget, Cancellation, CompiledPolicies, Policy, PolicyView, ViewDiff};
 use quorumscale_state::*;
 use quorumscale_tailcfg::{CapVer, Hostinfo, MachineKey, NodeKey};
@@ -238,6 +238,16 @@ const REQUESTS: &[(&str, Request)] = &[
     }),
     ("preview a user", |it| it.previews("u1")),
     ("preview all members", |it| it.previews("autogroup:member")),
+    ("explain a denied connection to a node", |it| it.access("laptop1-0", "server2:25") == Some((0, 1))),
+    ("explain a denied connection through a connector", |it| it.access("laptop1-0", "52.0.1.2:25") == Some((0, 1))),
+    ("explain a denied SSH session to a connector", |it| it.ssh("laptop1-0", "root@server0") == Some((0, 1))),
+    ("explain a connector as an exit node", |it| {
+        let question = Question::Route { prefix: "0.0.0.0/0".into(), node: "server0".into() };
+        matches!(it.explain(question), Some(Explanation::Route(found)) if !found.uses.is_empty())
+    }),
+    ("explain a service", |it| {
+        it.explain(Question::Service { service: "svc:a".into(), node: "server2".into() }).is_some()
+    }),
 ];
 
 fn measure_requests() {
@@ -341,6 +351,27 @@ impl Company {
 
     fn budget(&self) -> Budget {
         Budget::new(&self.state, Cancellation::default())
+    }
+
+    fn explain(&self, question: Question) -> Option<Explanation> {
+        explain(&self.policy, &self.state, &question).ok()
+    }
+
+    /// Returns the number of allowed pairs, and that of all pairs.
+    fn access(&self, source: &str, destination: &str) -> Option<(usize, usize)> {
+        let (source, destination) = (source.into(), destination.into());
+        match self.explain(Question::Access { source, destination, protocol: String::new() })? {
+            Explanation::Access(found) => Some((found.allowed, found.asked)),
+            _ => None,
+        }
+    }
+
+    /// Like [`Company::access`], for SSH sessions.
+    fn ssh(&self, source: &str, destination: &str) -> Option<(usize, usize)> {
+        match self.explain(Question::Ssh { source: source.into(), destination: destination.into() })? {
+            Explanation::Ssh(found) => Some((found.allowed, found.asked)),
+            _ => None,
+        }
     }
 
     fn previews(&self, subject: &str) -> bool {

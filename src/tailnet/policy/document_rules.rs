@@ -44,6 +44,13 @@ pub(super) struct Rule {
     pub visitors: Vec<Alias>,
 }
 
+impl Rule {
+    /// Returns whether the rule allows packets to `autogroup:self`.
+    pub fn has_self(&self) -> bool {
+        self.access.iter().flat_map(|access| &access.destinations).any(|(alias, _)| *alias == Alias::SelfOwned)
+    }
+}
+
 /// The destinations that a rule allows for one protocol.
 #[derive(Clone, Debug)]
 pub(super) struct Access {

@@ -23,6 +23,14 @@ impl Routes {
     pub fn overlap(&self, range: Range) -> bool {
         self.covered.as_ref().is_some_and(|covered| covered.overlaps(range))
     }
+
+    /// Returns a copy that lists only the routes to these addresses. It matches the same selectors as the original, but
+    /// `*` as a source doesn't expand to the other routes, which makes it cheap to classify and to render.
+    pub fn narrowed(&self, addresses: &AddressSet) -> Self {
+        let listed = if addresses.len() == 0 { &[] } else { &*self.listed };
+        let listed = listed.iter().copied().filter(|route| addresses.overlaps((*route).into()));
+        Self { listed: listed.collect(), covered: self.covered.clone() }
+    }
 }
 
 impl std::ops::Deref for Routes {

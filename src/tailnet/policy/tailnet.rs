@@ -2,6 +2,7 @@
 
 use super::Policy;
 use super::alias::autogroups_of;
+use super::ipset::AddressSet;
 use super::posture::{MachineAttributes, Posture};
 use super::ranges::Range;
 use super::routes::Routes;
@@ -180,6 +181,11 @@ impl Device {
         let (exit, expired) =
             (!exits.is_empty(), matches!(node.owner, Owner::Tags(_)) && (node.expired || state.is_locked_out(node.id)));
         Self { id: node.id, owner: node.owner.clone(), ips, routes, exit, connector, expired, posture_attrs }
+    }
+
+    /// Returns a copy for a query about these addresses. See [`Routes::narrowed`].
+    pub fn narrowed(&self, addresses: &AddressSet) -> Self {
+        Self { routes: self.routes.narrowed(addresses), ..self.clone() }
     }
 
     /// Returns whether the node meets one of the postures.

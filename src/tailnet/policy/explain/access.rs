@@ -66,8 +66,20 @@ struct PacketQuery<'s> {
 }
 
 impl PacketQuery<'_> {
-    fn devices(&self, explainer: &Explainer) -> Result<Vec<Device>, OverBudget> {
-        explainer.devices_of(&[std::slice::from_ref(self.source), std::slice::from_ref(self.destination)])
+    /// Returns the two nodes, and their routers among `known`.
+    fn devices(&self, explainer: &Explainer, known: &[Device]) -> Result<Vec<Device>, OverBudget> {
+        explainer.devices_among(known, &[std::slice::from_ref(self.source), std::slice::from_ref(self.destination)])
+    }
+
+    /// Returns false if the source is certainly not in this source set.
+    fn may_be_from(&self, classes: &Classes, source: usize) -> bool {
+        let from = self.source.device.as_ref().and_then(|device| classes.traits_of(device.id));
+        self.source.routed || from.is_none_or(|from| from.is_from(source))
+    }
+
+    /// Returns whether the destination's filter has a rule for this source set.
+    fn may_be_to(&self, classes: &Classes, source: usize) -> bool {
+        classes.traits_of(self.node).is_some_and(|to| to.filtered.has(source))
     }
 }
 
@@ -154,29 +166,24 @@ pub(super) fn evaluate(
     }
     let locations = RuleLocations::of(&explainer.text);
     let by_rule = select(|outcome| outcome.passes_filter && outcome.is_allowed());
-    let rule_matches = matching_rules(explainer, &locations, &classes, &by_rule)?;
+    let rule_matches = matching_rules(explainer, &locations, &classes, &devices, &by_rule)?;
     let rule_names = rule_matches.iter().map(|found| found.rule.name.as_str()).collect();
     notes.extend(explainer.expiry_notes(&rule_names, sources));
     let ends: Vec<_> = allowed.iter().map(|pair| (pair.source, pair.destination)).collect();
     notes.extend(explainer.obstacle_notes(&ends, false));
-    let mut near: Vec<(Distance, NearMiss)> = Vec::new();
-    match outcomes.iter().find(|outcome| !outcome.is_allowed()) {
+    let near_misses = match outcomes.iter().find(|outcome| !outcome.is_allowed()) {
         Some(Outcome { pair, passes_filter: true, exception: Some(exception) }) => {
             let why = format!("the rule matches, but {}", exception.describe(explainer));
-            let matching = matching_rules(explainer, &locations, &classes, &[pair])?;
-            near.extend(matching.into_iter().map(|found| {
-                (Distance::default(), NearMiss { rule: found.rule, why: why.clone(), is_posture_unmet: false })
-            }));
+            let matching = matching_rules(explainer, &locations, &classes, &devices, &[pair])?.into_iter();
+            let miss = |found: RuleMatch| NearMiss { rule: found.rule, why: why.clone(), is_posture_unmet: false };
+            matching.take(MAX_NEAR_MISSES).map(miss).collect()
         }
         Some(Outcome { pair, .. }) => {
-            let devices = pair.devices(explainer)?;
-            for rule in explainer.policy.rules.iter().flatten().filter(|rule| !rule.is_recorder_access()) {
-                near.extend(missed(explainer, &locations, &devices, rule, pair)?);
-            }
+            let rules = related_rules(explainer, &classes, pair);
+            near_misses(explainer, &locations, &pair.devices(explainer, &devices)?, rules, pair)?
         }
-        None => {}
-    }
-    near.sort_by_key(|(rank, _)| *rank);
+        None => Vec::new(),
+    };
     let show = |pair: &PacketQuery, allowed| Pair {
         source: pair.source.show(explainer, pair.packets.first().map(|packet| packet.from)),
         destination: pair.destination.show(explainer, pair.packets.first().map(|packet| packet.to)),
@@ -193,7 +200,7 @@ pub(super) fn evaluate(
         allowed: allowed.len(),
         pairs: shown.take(MAX_SHOWN).collect(),
         rules: rule_matches,
-        near_misses: near.into_iter().take(MAX_NEAR_MISSES).map(|(_, miss)| miss).collect(),
+        near_misses,
         notes,
     })
 }
@@ -329,6 +336,7 @@ fn matching_rules(
     explainer: &Explainer,
     locations: &RuleLocations,
     classes: &Classes,
+    known: &[Device],
     allowed: &[&PacketQuery],
 ) -> Result<Vec<RuleMatch>, OverBudget> {
     // Pairs with the same classes at both ends match the same rules, so one example is enough.
@@ -345,17 +353,14 @@ fn matching_rules(
     let mut found = Vec::new();
     for (rule, source) in explainer.policy.rules.iter().flatten().zip(&classes.program.rule_sources) {
         explainer.budget.spend(4 * examples.len())?;
-        let to_self = has_self(rule);
-        let is_candidate = |pair: &PacketQuery| {
-            let from = pair.source.device.as_ref().and_then(|device| classes.traits_of(device.id));
-            let may_be_from = pair.source.routed || from.is_none_or(|from| from.is_from(*source));
-            to_self || may_be_from && classes.traits_of(pair.node).is_some_and(|to| to.filtered.has(*source))
-        };
+        let to_self = rule.has_self();
+        let is_candidate =
+            |pair: &PacketQuery| to_self || pair.may_be_from(classes, *source) && pair.may_be_to(classes, *source);
         for (position, pair) in examples.iter().enumerate().filter(|(_, pair)| is_candidate(pair)) {
             let devices: &Vec<Device> = match devices_of.entry(position) {
                 Entry::Occupied(known) => known.into_mut(),
                 Entry::Vacant(entry) => {
-                    let devices = pair.devices(explainer)?;
+                    let devices = pair.devices(explainer, known)?;
                     explainer.budget.keep(devices.iter().map(|device| 300 + 20 * device.routes.len()).sum())?;
                     entry.insert(devices)
                 }
@@ -367,10 +372,6 @@ fn matching_rules(
         }
     }
     Ok(found)
-}
-
-fn has_self(rule: &Rule) -> bool {
-    rule.access.iter().flat_map(|access| &access.destinations).any(|(alias, _)| *alias == Alias::SelfOwned)
 }
 
 /// Describes a rule that allows the pair, including the aliases that match.
@@ -421,6 +422,49 @@ fn with_destination(rule: &Rule, n: usize) -> Rule {
     Rule { sources, via, postures, access: rule.access.iter().map(one).collect(), ..Rule::default() }
 }
 
+/// Returns the rules that may match at least one end of the pair.
+fn related_rules<'e>(explainer: &'e Explainer, classes: &Classes, pair: &PacketQuery) -> Vec<&'e Rule> {
+    let rules = explainer.policy.rules.iter().flatten().zip(&classes.program.rule_sources);
+    let related = rules.filter(|(rule, source)| {
+        rule.has_self() || pair.may_be_from(classes, **source) || pair.may_be_to(classes, **source)
+    });
+    related.map(|(rule, _)| rule).collect()
+}
+
+/// Returns those of `rules` that come closest to allowing the pair.
+fn near_misses(
+    explainer: &Explainer,
+    locations: &RuleLocations,
+    devices: &[Device],
+    rules: Vec<&Rule>,
+    pair: &PacketQuery,
+) -> Result<Vec<NearMiss>, OverBudget> {
+    let mut near = Vec::new();
+    for rule in rules.into_iter().filter(|rule| !rule.is_recorder_access()) {
+        near.extend(missed(explainer, locations, devices, rule, pair)?);
+    }
+    near.sort_by_key(|(rank, _)| *rank);
+    Ok(near.into_iter().take(MAX_NEAR_MISSES).map(|(_, miss)| miss).collect())
+}
+
+/// Returns the near misses of a pair as a query finds them, and from all rules with all routes of the same nodes.
+#[cfg(test)]
+pub(super) fn both_near_misses(
+    explainer: &Explainer,
+    source: &Subject,
+    destination: &Subject,
+    port: u16,
+) -> [Vec<NearMiss>; 2] {
+    let Some(node) = destination.device.as_ref().map(|device| device.id) else { return Default::default() };
+    let pair = &PacketQuery { source, destination, node, packets: packets(&source.ips, &destination.ips, 6, port) };
+    let (locations, all) = (RuleLocations::of(&explainer.text), &explainer.tailnet.devices);
+    let narrowed = &pair.devices(explainer, all).unwrap();
+    let related = related_rules(explainer, &explainer.apply_full_policy(narrowed).unwrap(), pair);
+    let whole: Vec<Device> = all.iter().filter(|it| narrowed.iter().any(|other| other.id == it.id)).cloned().collect();
+    [(narrowed, related), (&whole, explainer.policy.rules.iter().flatten().collect())]
+        .map(|(devices, rules)| near_misses(explainer, &locations, devices, rules, pair).unwrap())
+}
+
 /// Describes why a rule does not allow the pair, with a rank that is lower for closer misses.
 fn missed(
     explainer: &Explainer,
@@ -441,7 +485,7 @@ fn missed(
     let filter = single_rule_filter(explainer, devices, from_here, pair.node)?;
     let is_source = pair.packets.iter().any(|packet| filter.iter().any(|rule| rule.is_from(packet.from)));
     // The nodes that `autogroup:self` matches depend on the source.
-    let own = has_self(rule);
+    let own = rule.has_self();
     let from_all = match own {
         true => rule.clone(),
         false => Rule { sources: [Alias::DangerAll].into(), ..rule.clone() },

@@ -3,8 +3,9 @@
 //! Every result comes from the packet filter and SSH rules of the node that would enforce the decision, rendered by the
 //! same code that renders them for clients. The responsible rule is found by repeating the query against single-rule
 //! policies, so an explanation cannot differ from the actual behavior. Only the queried nodes and their routers are
-//! evaluated, so the cost grows with the number of rules, not with the size of the tailnet. Plain WireGuard peers
-//! enforce nothing, so `wireguard.rs` derives their results from the client's netmap.
+//! evaluated, with only the routes to the queried addresses, so the cost grows with the number of rules, not with the
+//! size of the tailnet. Plain WireGuard peers enforce nothing, so `wireguard.rs` derives their results from the client's
+//! netmap.
 
 mod access;
 mod apps;

@@ -3,6 +3,7 @@
 use super::super::budget::OverBudget;
 use super::super::classes::Classes;
 use super::super::document_rules::{Approver, Rule};
+use super::super::ipset::AddressSet;
 use super::super::membership::Membership;
 use super::super::tailnet::Device;
 use super::client_rules::FilterRule;
@@ -179,9 +180,14 @@ pub(super) fn uses_of(
     router: &Device,
     nets: &[IpNet],
 ) -> Result<Vec<RouteUse>, OverBudget> {
-    let classes = explainer.apply_full_policy(devices)?;
+    // Only nodes are listed as sources, so `*` doesn't need to include any route.
+    let devices: Vec<Device> = devices.iter().map(|device| device.narrowed(&AddressSet::default())).collect();
+    let classes = explainer.apply_full_policy(&devices)?;
     let mut found = Vec::new();
     for (rule, source) in explainer.policy.rules.iter().flatten().zip(&classes.program.rule_sources) {
+        if !rule.has_self() && !classes.traits_of(router.id).is_some_and(|traits| traits.filtered.has(*source)) {
+            continue;
+        }
         let devices = first_sources(explainer, &classes, *source, router)?;
         found.extend(route_use(explainer, locations, rule, &devices, router.id, nets)?);
     }

@@ -5,6 +5,7 @@ use super::super::budget::OverBudget;
 use super::super::classes::Classes;
 use super::super::document_rules::{CheckPeriod, SshRule, SshUser};
 use super::super::errors::shortened;
+use super::super::ipset::AddressSet;
 use super::super::recording::active_tags;
 use super::super::tailnet::Device;
 use super::client_rules::{ClientSshRule, FilterPacket, FilterRule};
@@ -287,7 +288,9 @@ impl SshEvaluator<'_> {
 
     /// Returns true if a policy with only this rule allows the session.
     fn accepts(&self, rule: SshRule, session: &Session) -> Result<bool, OverBudget> {
-        let devices: Vec<Device> = [session.from, session.to].iter().filter_map(|end| end.device.clone()).collect();
+        let ends = [session.from, session.to].into_iter().filter_map(|end| end.device.as_ref());
+        // Routes don't affect SSH rules.
+        let devices: Vec<Device> = ends.map(|device| device.narrowed(&AddressSet::default())).collect();
         let rules = self.explainer.ssh_rules(&self.explainer.with_ssh_rule(rule, &devices)?, session.node)?;
         Ok(decide(&rules, &session.from.ips, self.user).is_some())
     }

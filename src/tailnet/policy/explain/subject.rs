@@ -2,6 +2,7 @@
 
 use super::super::alias::{Alias, AliasError, InvalidAlias};
 use super::super::budget::OverBudget;
+use super::super::ipset::AddressSet;
 use super::super::membership::Membership;
 use super::super::ranges::Range;
 use super::super::tailnet::Device;
@@ -210,18 +211,21 @@ impl Explainer<'_> {
         })
     }
 
-    /// Returns the nodes of these endpoints and the routers for their addresses.
+    /// Returns the nodes of these endpoints and the routers for their addresses, with only the routes to those.
     pub fn devices_of(&self, endpoints: &[&[Subject]]) -> Result<Vec<Device>, OverBudget> {
+        self.devices_among(&self.tailnet.devices, endpoints)
+    }
+
+    /// Like [`Explainer::devices_of`], but looks for routers only among `known`.
+    pub fn devices_among(&self, known: &[Device], endpoints: &[&[Subject]]) -> Result<Vec<Device>, OverBudget> {
         let subjects = || endpoints.iter().copied().flatten();
-        let mut devices: Vec<Device> = subjects().filter_map(|subject| subject.device.clone()).collect();
-        let ips: Vec<Range> = subjects().flat_map(|subject| &subject.ips).map(|ip| Range::from(*ip)).collect();
-        for router in self.tailnet.devices.iter().filter(|device| !device.routes.is_empty()) {
-            self.budget.spend(2 * ips.len() * router.routes.len())?;
-            if ips.iter().any(|ip| router.routes_to(ip)) {
-                devices.push(router.clone());
-            }
-        }
-        self.budget.spend(self.tailnet.devices.len())?;
+        let ips: AddressSet = subjects().flat_map(|subject| &subject.ips).map(|ip| Range::from(*ip)).collect();
+        let ends = || subjects().filter_map(|subject| subject.device.as_ref());
+        let routers = || known.iter().filter(|device| !device.routes.is_empty());
+        let routes: usize = ends().chain(routers()).map(|device| device.routes.len()).sum();
+        self.budget.spend(known.len() + routes * (2 + (1 + ips.len()).ilog2() as usize))?;
+        let routers = routers().map(|router| router.narrowed(&ips)).filter(|router| !router.routes.is_empty());
+        let mut devices: Vec<Device> = ends().map(|device| device.narrowed(&ips)).chain(routers).collect();
         devices.sort_by_key(|device| device.id);
         devices.dedup_by_key(|device| device.id);
         Ok(devices)

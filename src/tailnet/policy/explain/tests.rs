@@ -1,4 +1,5 @@
 mod obstacles;
+mod seeded;
 mod sources;
 mod wireguard;
 

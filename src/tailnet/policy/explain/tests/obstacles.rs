@@ -10,7 +10,7 @@ const POLICY: &str = r#"{
 }"#;
 
 /// Adds node 6, which belongs to alice and reports this `Hostinfo`.
-fn with_node(hostinfo: &str) -> State {
+pub(super) fn with_node(hostinfo: &str) -> State {
     let (mut state, prefix, hash) = (world(), String::from("extra"), SecretHash::of("extra"));
     let key = Command::CreatePreAuthKey {
         prefix: prefix.clone(),
