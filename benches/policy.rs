@@ -12,7 +12,9 @@
 mod tailnet;
 
 use quorumscale_policy::comparison::compare;
-use quorumscale_policy::explain::{Explanation, PreviewSubject, Question, explain, group_members, preview};
+use quorumscale_policy::explain::{
+    Explanation, PreviewSubject, Question, allowed_sources, explain, group_members, preview,
+};
 use quorumscale_policy::{Budget, Cancellation, CompiledPolicies, Policy, PolicyView, ViewDiff};
 use quorumscale_state::*;
 use quorumscale_tailcfg::{CapVer, Hostinfo, MachineKey, NodeKey};
@@ -248,6 +250,12 @@ const REQUESTS: &[(&str, Request)] = &[
     ("explain a service", |it| {
         it.explain(Question::Service { service: "svc:a".into(), node: "server2".into() }).is_some()
     }),
+    ("explain all members to a tag", |it| it.access("autogroup:member", "tag:web:443") == Some(it.all_web_pairs())),
+    ("explain SSH of all members to a tag", |it| it.ssh("autogroup:member", "ops@tag:web") == Some(it.all_web_pairs())),
+    ("list the sources of a tag", |it| {
+        allowed_sources(&it.policy, &it.state, "tag:web:443", "", &it.budget())
+            .is_ok_and(|found| !found.sources.is_empty())
+    }),
 ];
 
 fn measure_requests() {
@@ -372,6 +380,13 @@ impl Company {
             Explanation::Ssh(found) => Some((found.allowed, found.asked)),
             _ => None,
         }
+    }
+
+    /// Returns the result of a query in which every laptop may reach every web server.
+    fn all_web_pairs(&self) -> (usize, usize) {
+        let users = self.state.users().count();
+        let pairs = 4 * users * (users - 2).div_ceil(33);
+        (pairs, pairs)
     }
 
     fn previews(&self, subject: &str) -> bool {

@@ -27,6 +27,8 @@ pub(super) struct Program {
     pub rules: Vec<CompiledRule>,
     /// The position in `sources` for each entry of `acls` and `grants`.
     pub rule_sources: Vec<usize>,
+    /// The position in `acls` and `grants` for each entry of `rules`. Empty if the policy has neither.
+    pub origins: Vec<usize>,
     /// The SSH rules, with `check` rules first and otherwise in document order.
     pub ssh: Vec<CompiledSshRule>,
     /// Whether clients receive the recorders' IPv6 addresses instead of their IPv4 addresses.
@@ -409,6 +411,7 @@ impl Builder<'_> {
         if !rule.app.is_empty() {
             self.capabilities(rule, source);
         }
+        self.program.origins.resize(self.program.rules.len(), self.program.rule_sources.len() - 1);
     }
 
     fn capabilities(&mut self, rule: &Rule, source: usize) {

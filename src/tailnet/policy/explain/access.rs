@@ -6,9 +6,11 @@ use super::super::classes::Classes;
 use super::super::document_rules::{Access, Ports, Rule};
 use super::super::errors::shortened;
 use super::super::parse::host_and_ports;
+use super::super::reachability::{Packet, Reachability};
 use super::super::tailnet::Device;
 use super::client_rules::{FilterPacket, FilterRule, protocol_name};
 use super::obstacles::MissingRoute;
+use super::pairs::{self, MAX_SHOWN, NodePair, PairGroup, Query};
 use super::rule_location::RuleLocations;
 use super::subject::{End, Subject};
 use super::wireguard::{Exception, Exceptions};
@@ -18,14 +20,9 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
 use std::collections::hash_map::Entry;
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap};
 use std::net::IpAddr;
 use std::sync::Arc;
-
-/// The maximum number of node pairs that one query may cover.
-const MAX_PAIRS: usize = 10_000;
-/// The maximum number of pairs listed in a result. All pairs are counted.
-pub(super) const MAX_SHOWN: usize = 50;
 
 /// The result of an access query.
 #[derive(Clone, Debug, PartialEq, JsonSchema, Serialize, Deserialize)]
@@ -65,7 +62,12 @@ struct PacketQuery<'s> {
     packets: Vec<FilterPacket>,
 }
 
-impl PacketQuery<'_> {
+impl<'s> PacketQuery<'s> {
+    fn new(pair: NodePair<'s>, protocol: u8, port: u16) -> Self {
+        let NodePair { source, destination, .. } = pair;
+        Self { source, destination, node: pair.node(), packets: packets(&source.ips, &destination.ips, protocol, port) }
+    }
+
     /// Returns the two nodes, and their routers among `known`.
     fn devices(&self, explainer: &Explainer, known: &[Device]) -> Result<Vec<Device>, OverBudget> {
         explainer.devices_among(known, &[std::slice::from_ref(self.source), std::slice::from_ref(self.destination)])
@@ -83,20 +85,14 @@ impl PacketQuery<'_> {
     }
 }
 
-/// What happens to the packets of a pair.
+/// What happens to the packets of a group's pairs.
 struct Outcome<'q> {
-    pair: &'q PacketQuery<'q>,
+    group: &'q PairGroup<'q>,
     passes_filter: bool,
     exception: Option<Exception>,
 }
 
-impl<'q> Outcome<'q> {
-    fn of(pair: &'q PacketQuery<'q>, passes_filter: bool, exceptions: &Exceptions) -> Result<Self, OverBudget> {
-        // Without a common address family, there are no packets.
-        let exception = exceptions.between(pair.source, pair.destination)?.filter(|_| !pair.packets.is_empty());
-        Ok(Self { pair, passes_filter, exception })
-    }
-
+impl Outcome<'_> {
     fn is_allowed(&self) -> bool {
         self.exception.map_or(self.passes_filter, Exception::allows)
     }
@@ -146,83 +142,100 @@ pub(super) fn evaluate(
     port: u16,
 ) -> Result<AccessExplanation, ExplainError> {
     let mut notes = Vec::new();
-    let queried = pairs(sources, destinations, protocol, port)?;
-    if queried.is_empty() && !sources.is_empty() && destinations.iter().all(|subject| subject.device.is_some()) {
+    let query = &Query::new(explainer, sources, destinations)?;
+    let groups = query.groups(explainer)?;
+    let outcomes = outcomes(explainer, query, &groups, protocol, port)?;
+    if outcomes.is_empty() && !sources.is_empty() && destinations.iter().all(|subject| subject.device.is_some()) {
         notes.push("the query does not match two different nodes; a node can always reach itself".into());
     }
-    let devices = explainer.devices_of(&[sources, destinations])?;
-    let classes = explainer.apply_full_policy(&devices)?;
-    let passing = passing(explainer, &classes, &queried.iter().collect::<Vec<_>>())?;
-    let exceptions = Exceptions::new(explainer, &devices);
-    let outcome = |(pair, passes)| Outcome::of(pair, passes, &exceptions);
-    let outcomes = queried.iter().zip(passing).map(outcome).collect::<Result<Vec<_>, _>>()?;
-    let select = |is_match: fn(&Outcome) -> bool| -> Vec<&PacketQuery> {
-        outcomes.iter().filter(|outcome| is_match(outcome)).map(|outcome| outcome.pair).collect()
-    };
-    let (allowed, denied) = (select(|outcome| outcome.is_allowed()), select(|outcome| !outcome.is_allowed()));
+    let groups = |allowed: bool| outcomes.iter().filter(move |it| it.is_allowed() == allowed).map(|it| *it.group);
+    let [allowed, denied] = [true, false].map(|allowed| groups(allowed).map(|group| group.count).sum::<usize>());
     notes.extend(explainer.exception_notes(outcomes.iter().filter_map(|outcome| outcome.exception)));
     if explainer.policy.rules.is_none() {
         notes.push("the policy has neither \"acls\" nor \"grants\", so all traffic is allowed".into());
     }
     let locations = RuleLocations::of(&explainer.text);
-    let by_rule = select(|outcome| outcome.passes_filter && outcome.is_allowed());
-    let rule_matches = matching_rules(explainer, &locations, &classes, &devices, &by_rule)?;
+    let example = |pair| PacketQuery::new(pair, protocol, port);
+    let by_rule = outcomes.iter().filter(|outcome| outcome.passes_filter && outcome.is_allowed());
+    let rule_matches = matching_rules(explainer, &locations, query, by_rule.map(|it| example(it.group.first)))?;
     let rule_names = rule_matches.iter().map(|found| found.rule.name.as_str()).collect();
     notes.extend(explainer.expiry_notes(&rule_names, sources));
-    let ends: Vec<_> = allowed.iter().map(|pair| (pair.source, pair.destination)).collect();
-    notes.extend(explainer.obstacle_notes(&ends, false));
+    notes.extend(explainer.obstacle_notes(pairs::ends(groups(true)), false));
     let near_misses = match outcomes.iter().find(|outcome| !outcome.is_allowed()) {
-        Some(Outcome { pair, passes_filter: true, exception: Some(exception) }) => {
+        Some(outcome @ Outcome { passes_filter: true, exception: Some(exception), .. }) => {
             let why = format!("the rule matches, but {}", exception.describe(explainer));
-            let matching = matching_rules(explainer, &locations, &classes, &devices, &[pair])?.into_iter();
+            let matching = matching_rules(explainer, &locations, query, [example(outcome.group.first)])?.into_iter();
             let miss = |found: RuleMatch| NearMiss { rule: found.rule, why: why.clone(), is_posture_unmet: false };
             matching.take(MAX_NEAR_MISSES).map(miss).collect()
         }
-        Some(Outcome { pair, .. }) => {
-            let rules = related_rules(explainer, &classes, pair);
-            near_misses(explainer, &locations, &pair.devices(explainer, &devices)?, rules, pair)?
+        Some(outcome) => {
+            let pair = &example(outcome.group.first);
+            let rules = related_rules(explainer, &query.classes, pair);
+            near_misses(explainer, &locations, &pair.devices(explainer, &query.devices)?, rules, pair)?
         }
         None => Vec::new(),
     };
-    let show = |pair: &PacketQuery, allowed| Pair {
-        source: pair.source.show(explainer, pair.packets.first().map(|packet| packet.from)),
-        destination: pair.destination.show(explainer, pair.packets.first().map(|packet| packet.to)),
-        allowed,
+    let show = |(pair, allowed)| {
+        let PacketQuery { source, destination, packets, .. } = PacketQuery::new(pair, protocol, port);
+        Pair {
+            source: source.show(explainer, packets.first().map(|packet| packet.from)),
+            destination: destination.show(explainer, packets.first().map(|packet| packet.to)),
+            allowed,
+        }
     };
-    let shown = denied.iter().map(|pair| show(pair, false)).chain(allowed.iter().map(|pair| show(pair, true)));
+    let shown = [false, true].map(|allowed| pairs::first_pairs(groups(allowed).map(|group| (group, allowed))));
     Ok(AccessExplanation {
         source: String::new(),
         destination: String::new(),
         protocol: protocol_name(protocol),
         port,
-        verdict: verdict(allowed.len(), allowed.len() + denied.len()),
-        asked: allowed.len() + denied.len(),
-        allowed: allowed.len(),
-        pairs: shown.take(MAX_SHOWN).collect(),
+        verdict: verdict(allowed, allowed + denied),
+        asked: allowed + denied,
+        allowed,
+        pairs: shown.into_iter().flatten().take(MAX_SHOWN).map(show).collect(),
         rules: rule_matches,
         near_misses,
         notes,
     })
 }
 
-/// Returns the pairs whose packets arrive, without looking for the rules.
-pub(super) fn allowed_pairs<'s>(
+/// Returns the groups whose packets arrive, without looking for the rules.
+pub(super) fn allowed_groups<'q>(
     explainer: &Explainer,
-    sources: &'s [Subject],
-    destinations: &'s [Subject],
+    query: &'q Query,
     protocol: u8,
     port: u16,
-) -> Result<Vec<(&'s Subject, &'s Subject)>, ExplainError> {
-    let queried = pairs(sources, destinations, protocol, port)?;
-    let devices = explainer.devices_of(&[sources, destinations])?;
-    let passing = passing(explainer, &explainer.apply_full_policy(&devices)?, &queried.iter().collect::<Vec<_>>())?;
-    let (exceptions, mut allowed) = (Exceptions::new(explainer, &devices), Vec::new());
-    for (pair, passes) in queried.iter().zip(passing) {
-        if Outcome::of(pair, passes, &exceptions)?.is_allowed() {
-            allowed.push((pair.source, pair.destination));
+) -> Result<Vec<PairGroup<'q>>, OverBudget> {
+    let groups = query.groups(explainer)?;
+    let outcomes = outcomes(explainer, query, &groups, protocol, port)?;
+    let allowed = groups.iter().zip(outcomes).filter(|(_, outcome)| outcome.is_allowed());
+    Ok(allowed.map(|(group, _)| *group).collect())
+}
+
+/// Evaluates the first pair of each group.
+fn outcomes<'q>(
+    explainer: &Explainer,
+    query: &Query,
+    groups: &'q [PairGroup<'q>],
+    protocol: u8,
+    port: u16,
+) -> Result<Vec<Outcome<'q>>, OverBudget> {
+    explainer.budget.keep(groups.len() * size_of::<Outcome>())?;
+    let mut outcomes: Vec<_> =
+        groups.iter().map(|group| Outcome { group, passes_filter: false, exception: None }).collect();
+    let exceptions = Exceptions::new(explainer, &query.devices);
+    for positions in pairs::by_destination(outcomes.iter().map(|outcome| outcome.group.first)) {
+        let filter = explainer.filter_at(&query.classes, outcomes[positions[0]].group.first, protocol, port)?;
+        explainer.budget.spend(positions.len() * (20 + 2 * filter.iter().map(FilterRule::steps).sum::<usize>()))?;
+        for position in positions {
+            let outcome = &mut outcomes[position];
+            let pair = PacketQuery::new(outcome.group.first, protocol, port);
+            outcome.passes_filter = passes(&filter, &pair.packets);
+            // Without a common address family, there are no packets.
+            outcome.exception = exceptions.between(pair.source, pair.destination)?.filter(|_| !pair.packets.is_empty());
         }
     }
-    Ok(allowed)
+    Ok(outcomes)
 }
 
 /// How far a rule is from allowing a connection.
@@ -264,33 +277,6 @@ pub(super) fn read_destination(text: &str, protocol: u8) -> Result<(Cow<'_, str>
     }
 }
 
-fn pairs<'s>(
-    sources: &'s [Subject],
-    destinations: &'s [Subject],
-    protocol: u8,
-    port: u16,
-) -> Result<Vec<PacketQuery<'s>>, ExplainError> {
-    let count = sources.len() * destinations.len();
-    if count > MAX_PAIRS {
-        let text =
-            format!("the query matches {count} node pairs (limit: {MAX_PAIRS}); narrow the source or destination");
-        return Err(ExplainError::Question(text));
-    }
-    let mut pairs = Vec::new();
-    for source in sources {
-        for destination in destinations {
-            let Some(device) = &destination.device else { continue };
-            let is_same = source.device.as_ref().is_some_and(|from| from.id == device.id);
-            if is_same && !source.routed && !destination.routed {
-                continue;
-            }
-            let packets = packets(&source.ips, &destination.ips, protocol, port);
-            pairs.push(PacketQuery { source, destination, node: device.id, packets });
-        }
-    }
-    Ok(pairs)
-}
-
 fn packets(from: &[IpAddr], to: &[IpAddr], protocol: u8, port: u16) -> Vec<FilterPacket> {
     let all = from.iter().flat_map(|from| to.iter().map(move |to| (*from, *to)));
     let same = all.filter(|(from, to)| from.is_ipv4() == to.is_ipv4());
@@ -308,19 +294,6 @@ fn passes(filter: &[FilterRule], packets: &[FilterPacket]) -> bool {
     packets.iter().any(|packet| filter.iter().any(|rule| rule.allows_packet(packet)))
 }
 
-/// Returns whether each pair is allowed. Renders each destination's filter only once.
-fn passing(explainer: &Explainer, classes: &Classes, pairs: &[&PacketQuery]) -> Result<Vec<bool>, OverBudget> {
-    let mut by_node = BTreeMap::<NodeId, Vec<usize>>::new();
-    pairs.iter().enumerate().for_each(|(position, pair)| by_node.entry(pair.node).or_default().push(position));
-    let mut passing = vec![false; pairs.len()];
-    for (node, positions) in by_node {
-        let filter = explainer.filter(classes, node)?;
-        explainer.budget.spend(positions.len() * (10 + 2 * filter.iter().map(FilterRule::steps).sum::<usize>()))?;
-        positions.into_iter().for_each(|position| passing[position] = passes(&filter, &pairs[position].packets));
-    }
-    Ok(passing)
-}
-
 /// Returns the filter of `node` under a policy that has only this rule.
 fn single_rule_filter(
     explainer: &Explainer,
@@ -331,47 +304,54 @@ fn single_rule_filter(
     explainer.filter(&explainer.with_rule(rule, devices)?, node)
 }
 
-/// Returns the rules that allow at least one of the pairs.
-fn matching_rules(
+/// Returns the rules that allow at least one of the pairs, each as it matches the first such pair.
+fn matching_rules<'s>(
     explainer: &Explainer,
     locations: &RuleLocations,
-    classes: &Classes,
-    known: &[Device],
-    allowed: &[&PacketQuery],
+    query: &Query,
+    allowed: impl IntoIterator<Item = PacketQuery<'s>>,
 ) -> Result<Vec<RuleMatch>, OverBudget> {
-    // Pairs with the same classes at both ends match the same rules, so one example is enough.
-    let class = |subject: &Subject| {
-        subject.device.as_ref().and_then(|device| classes.classified(device.id)).map(|classified| classified.class)
-    };
-    let mut seen = HashSet::new();
-    let examples = allowed
-        .iter()
-        .copied()
-        .filter(|pair| seen.insert((class(pair.source), class(pair.destination), pair.packets.len())));
-    let examples: Vec<&PacketQuery> = examples.collect();
-    let mut devices_of = HashMap::new();
-    let mut found = Vec::new();
-    for (rule, source) in explainer.policy.rules.iter().flatten().zip(&classes.program.rule_sources) {
-        explainer.budget.spend(4 * examples.len())?;
-        let to_self = rule.has_self();
-        let is_candidate =
-            |pair: &PacketQuery| to_self || pair.may_be_from(classes, *source) && pair.may_be_to(classes, *source);
-        for (position, pair) in examples.iter().enumerate().filter(|(_, pair)| is_candidate(pair)) {
-            let devices: &Vec<Device> = match devices_of.entry(position) {
+    let Some(rules) = &explainer.policy.rules else { return Ok(Vec::new()) };
+    let (budget, reachability) = (explainer.budget, Reachability::new(&query.classes));
+    let (mut found, mut open_at) = (BTreeMap::new(), HashMap::new());
+    for pair in allowed {
+        for packet in &pair.packets {
+            let open = match open_at.entry((pair.node, packet.to)) {
                 Entry::Occupied(known) => known.into_mut(),
-                Entry::Vacant(entry) => {
-                    let devices = pair.devices(explainer, known)?;
-                    explainer.budget.keep(devices.iter().map(|device| 300 + 20 * device.routes.len()).sum())?;
-                    entry.insert(devices)
-                }
+                Entry::Vacant(entry) => entry.insert(open_rules(explainer, query, &reachability, pair.node, packet)?),
             };
-            if passes(&single_rule_filter(explainer, devices, rule.clone(), pair.node)?, &pair.packets) {
-                found.push(matched(explainer, locations, devices, rule, pair)?);
-                break;
+            budget.spend(10 + 2 * open.len())?;
+            for &number in &*open {
+                let origin = query.classes.program.origins[number];
+                if found.contains_key(&origin) || !reachability.reaches(packet.from, packet.to, &[number], budget)? {
+                    continue;
+                }
+                // The rendered filter decides. The tests above only avoid rendering it for every rule.
+                let (rule, devices) = (&rules[origin], pair.devices(explainer, &query.devices)?);
+                if passes(&single_rule_filter(explainer, &devices, rule.clone(), pair.node)?, &pair.packets) {
+                    found.insert(origin, matched(explainer, locations, &devices, rule, &pair)?);
+                }
             }
         }
     }
-    Ok(found)
+    Ok(found.into_values().collect())
+}
+
+/// Returns the compiled rules of a node that open the packet's port to any source.
+fn open_rules(
+    explainer: &Explainer,
+    query: &Query,
+    reachability: &Reachability,
+    node: NodeId,
+    packet: &FilterPacket,
+) -> Result<Vec<usize>, OverBudget> {
+    let (budget, kind) = (explainer.budget, Packet { protocols: &[packet.protocol], port: packet.port });
+    let mut rules = reachability.rules_to(&reachability.destinations(packet.to, budget)?, kind, budget)?;
+    // The rules for a service are not those of its host's class.
+    if let Some(to) = query.classes.traits_of(node).filter(|_| !query.classes.services.is_host(node)) {
+        rules.retain(|number| to.rules.binary_search(number).is_ok() || to.self_rules.binary_search(number).is_ok());
+    }
+    budget.keep(size_of::<usize>() * rules.capacity()).map(|()| rules)
 }
 
 /// Describes a rule that allows the pair, including the aliases that match.

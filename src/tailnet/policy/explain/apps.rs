@@ -2,7 +2,8 @@
 
 use super::super::alias::Alias;
 use super::super::apps::{self, APP_PORT, AppDenied, STEPS_PER_USER, Visitor};
-use super::access::{AccessExplanation, MAX_SHOWN, Pair};
+use super::access::{AccessExplanation, Pair};
+use super::pairs::MAX_SHOWN;
 use super::rule_location::RuleLocations;
 use super::sources::{AllowedSource, AllowedSources};
 use super::subject::{End, find_user};

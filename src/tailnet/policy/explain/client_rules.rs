@@ -3,6 +3,7 @@
 
 use super::super::ipset::AddressSet;
 use super::super::ranges::Range;
+use foldhash::HashMap;
 use ipnet::IpNet;
 use serde::{Deserialize, Deserializer};
 use std::collections::BTreeMap;
@@ -57,7 +58,7 @@ pub(super) fn filter(json: &str) -> Vec<FilterRule> {
 
 impl FilterRule {
     pub fn allows_packet(&self, packet: &FilterPacket) -> bool {
-        self.is_from(packet.from) && self.has_protocol(packet.protocol) && self.has_port(packet)
+        self.is_from(packet.from) && self.opens(packet.to, packet.protocol, packet.port)
     }
 
     pub fn is_from(&self, ip: IpAddr) -> bool {
@@ -74,10 +75,11 @@ impl FilterRule {
         known.contains(&protocol) || WITHOUT_PORTS.contains(&protocol)
     }
 
-    fn has_port(&self, packet: &FilterPacket) -> bool {
-        let any = WITHOUT_PORTS.contains(&packet.protocol);
-        let matching = self.dst_ports.iter().filter(|dst| dst.contains(packet.to));
-        matching.into_iter().any(|dst| any || (dst.ports.first..=dst.ports.last).contains(&packet.port))
+    /// Returns whether the rule lets its sources reach this port.
+    pub fn opens(&self, to: IpAddr, protocol: u8, port: u16) -> bool {
+        let any = WITHOUT_PORTS.contains(&protocol);
+        let mut matching = self.dst_ports.iter().filter(|dst| dst.contains(to));
+        self.has_protocol(protocol) && matching.any(|dst| any || (dst.ports.first..=dst.ports.last).contains(&port))
     }
 
     pub fn is_to(&self, ip: IpAddr) -> bool {
@@ -182,18 +184,37 @@ pub(super) fn ssh(json: &str) -> Vec<ClientSshRule> {
     serde_json::from_str::<SshRules>(json).map(|policy| policy.rules).unwrap_or_default()
 }
 
+/// A node's SSH rules for one requested user name.
+pub(super) struct Logins {
+    /// The local user of each rule that allows the name, and whether the rule requires approval.
+    decisions: Vec<(String, bool)>,
+    /// The first of those rules for each source.
+    by_source: HashMap<IpAddr, usize>,
+}
+
+impl Logins {
+    pub fn new(rules: &[ClientSshRule], user: &str) -> Self {
+        let (mut decisions, mut by_source) = (Vec::new(), HashMap::default());
+        for rule in rules {
+            let Some(local) = rule.local_user_for(user) else { continue };
+            let known = by_source.len();
+            rule.principals.iter().for_each(|it| _ = by_source.entry(it.node_ip).or_insert(decisions.len()));
+            if by_source.len() > known {
+                decisions.push((local, rule.requires_check()));
+            }
+        }
+        Self { decisions, by_source }
+    }
+
+    /// Returns the local user and whether the session requires approval, or `None` if it is denied.
+    pub fn decide(&self, from: &[IpAddr]) -> Option<(String, bool)> {
+        from.iter().filter_map(|ip| self.by_source.get(ip)).min().map(|first| self.decisions[*first].clone())
+    }
+}
+
 impl ClientSshRule {
-    pub fn is_from(&self, ips: &[IpAddr]) -> bool {
-        self.principals.iter().any(|principal| ips.contains(&principal.node_ip))
-    }
-
-    /// Returns the number of steps needed to test a session.
-    pub fn steps(&self) -> usize {
-        8 + self.principals.len()
-    }
-
     /// Returns the local user for a session that requests `user`, or `None` if the rule does not allow it.
-    pub fn local_user_for(&self, user: &str) -> Option<String> {
+    fn local_user_for(&self, user: &str) -> Option<String> {
         match self.ssh_users.get(user).or_else(|| self.ssh_users.get("*")).map(String::as_str) {
             None | Some("") => None,
             Some("=") => Some(user.into()),
@@ -202,7 +223,7 @@ impl ClientSshRule {
     }
 
     /// Returns whether sessions require approval.
-    pub fn requires_check(&self) -> bool {
+    fn requires_check(&self) -> bool {
         self.action["holdAndDelegate"] == crate::ssh::ACTION
     }
 }

@@ -4,14 +4,15 @@
 //! same code that renders them for clients. The responsible rule is found by repeating the query against single-rule
 //! policies, so an explanation cannot differ from the actual behavior. Only the queried nodes and their routers are
 //! evaluated, with only the routes to the queried addresses, so the cost grows with the number of rules, not with the
-//! size of the tailnet. Plain WireGuard peers enforce nothing, so `wireguard.rs` derives their results from the client's
-//! netmap.
+//! size of the tailnet. For a query about many nodes, `pairs.rs` selects one pair for each pair of classes. Plain
+//! WireGuard peers enforce nothing, so `wireguard.rs` derives their results from the client's netmap.
 
 mod access;
 mod apps;
 mod client_rules;
 pub(crate) mod connection;
 mod obstacles;
+mod pairs;
 mod posture;
 mod preview;
 mod route;
@@ -48,6 +49,7 @@ use super::user_index::UserIndex;
 use super::wire_filter::ClassFilter;
 use super::{Policy, PolicyError, membership, wire_ssh};
 use client_rules::{ClientSshRule, FilterRule};
+use pairs::NodePair;
 use quorumscale_state::{NodeId, State};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -229,6 +231,19 @@ impl<'e> Explainer<'e> {
         self.budget.fits(bytes * FILTER_COPIES)?;
         self.budget.spend(200 + 2 * bytes)?;
         Ok(client_rules::filter(&ClassFilter::new(classes, classified.class).of(classes, classified).to_json()))
+    }
+
+    /// Returns the rules of the destination's filter that open this port to any source.
+    fn filter_at(
+        &self,
+        classes: &Classes,
+        pair: NodePair,
+        protocol: u8,
+        port: u16,
+    ) -> Result<Vec<FilterRule>, OverBudget> {
+        let mut filter = self.filter(classes, pair.node())?;
+        filter.retain(|rule| pair.destination.ips.iter().any(|to| rule.opens(*to, protocol, port)));
+        Ok(filter)
     }
 
     /// Like [`Explainer::filter`], for SSH rules.

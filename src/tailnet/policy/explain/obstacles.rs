@@ -59,10 +59,10 @@ impl Explainer<'_> {
     }
 
     /// Returns notes about the ends of allowed connections that are offline or refuse them.
-    pub(super) fn obstacle_notes(&self, pairs: &[(&Subject, &Subject)], is_ssh: bool) -> Vec<String> {
+    pub(super) fn obstacle_notes(&self, [from, to]: [Vec<&Subject>; 2], is_ssh: bool) -> Vec<String> {
         // A source address outside the tailnet resolves to nodes that are not its sender.
-        let sources = || pairs.iter().map(|(from, _)| *from).filter(|from| !from.routed);
-        let destinations = || pairs.iter().map(|(_, to)| *to);
+        let sources = || from.iter().copied().filter(|from| !from.routed);
+        let destinations = || to.iter().copied();
         let offline = self.clients(sources().chain(destinations()), |node| !self.state.is_online(node.id));
         let shielded = self.clients(destinations(), |node| node.hostinfo.has_shields_up());
         let without_ssh = self.clients(destinations(), |node| is_ssh && !node.hostinfo.runs_ssh());

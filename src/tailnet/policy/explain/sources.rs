@@ -1,6 +1,7 @@
 //! Lists the users and nodes that can reach a destination.
 
-use super::access::{allowed_pairs, read_destination, read_protocol};
+use super::access::{allowed_groups, read_destination, read_protocol};
+use super::pairs::{PairGroup, Query};
 use super::subject::Subject;
 use super::{ExplainError, Explainer};
 use crate::Budget;
@@ -8,9 +9,6 @@ use quorumscale_state::{NodeId, Owner, State, policy_names};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
-
-/// The number of pairs that are evaluated together. A filter grows with its sources, and is searched for each of them.
-const PAIRS_PER_BATCH: usize = 500;
 
 /// The users and nodes that can reach a destination.
 #[derive(Clone, Debug, Default, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
@@ -52,14 +50,14 @@ pub fn allowed_sources(
     let (name, port) = read_destination(destination, protocol)?;
     let destinations = explainer.destinations(&name, &mut notes)?;
     notes.extend(explainer.missing_route(&destinations).map(|missing| format!("{name}: {}", missing.reason)));
-    let mut reached: BTreeMap<NodeId, (Owner, BTreeSet<String>)> = BTreeMap::new();
-    for batch in candidates(&explainer).chunks((PAIRS_PER_BATCH / destinations.len().max(1)).max(1)) {
-        for (from, to) in allowed_pairs(&explainer, batch, &destinations, protocol, port)? {
-            let Some(device) = &from.device else { continue };
-            let name = to.show(&explainer, None).node;
-            budget.keep(100 + 2 * name.len())?;
-            reached.entry(device.id).or_insert_with(|| (device.owner.clone(), BTreeSet::new())).1.insert(name);
-        }
+    let names: Vec<String> = destinations.iter().map(|destination| destination.show(&explainer, None).node).collect();
+    let candidates = candidates(&explainer);
+    let query = Query::new(&explainer, &candidates, &destinations)?;
+    let mut reached: BTreeMap<NodeId, (Owner, BTreeSet<&str>)> = BTreeMap::new();
+    for pair in allowed_groups(&explainer, &query, protocol, port)?.iter().flat_map(PairGroup::pairs) {
+        let (Some(device), name) = (&pair.source.device, &names[pair.position.1]) else { continue };
+        budget.keep(100 + 2 * name.len())?;
+        reached.entry(device.id).or_insert_with(|| (device.owner.clone(), BTreeSet::new())).1.insert(name);
     }
     let mut sources = Vec::new();
     for (id, (owner, destinations)) in reached {
@@ -74,7 +72,7 @@ pub fn allowed_sources(
             node: node.map(|node| node.given_name.clone()).unwrap_or_default(),
             node_id: node.map(|node| node.id.to_string()),
             tags,
-            destinations: destinations.into_iter().collect(),
+            destinations: destinations.into_iter().map(String::from).collect(),
         });
     }
     sources.sort_by_cached_key(|source| (source.user.is_empty(), source.user.clone(), source.node.clone()));

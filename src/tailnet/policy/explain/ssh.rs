@@ -8,7 +8,8 @@ use super::super::errors::shortened;
 use super::super::ipset::AddressSet;
 use super::super::recording::active_tags;
 use super::super::tailnet::Device;
-use super::client_rules::{ClientSshRule, FilterPacket, FilterRule};
+use super::client_rules::{FilterPacket, FilterRule, Logins};
+use super::pairs::{self, MAX_SHOWN, NodePair, PairGroup, Query};
 use super::rule_location::{Place, RuleLocations};
 use super::subject::{End, Subject};
 use super::wireguard::{Exception, Exceptions};
@@ -17,13 +18,8 @@ use quorumscale_state::{NodeId, Tag};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use std::net::IpAddr;
 use std::sync::Arc;
 
-/// The maximum number of node pairs that one query may cover.
-const MAX_PAIRS: usize = 1_000;
-/// The maximum number of pairs listed in a result. All pairs are counted.
-const MAX_SHOWN: usize = 50;
 /// The port of the client's built-in SSH server. The packet filter must allow it too.
 const PORT: u16 = 22;
 
@@ -93,25 +89,23 @@ pub(super) fn explain(explainer: &Explainer, source: &str, destination: &str) ->
     };
     let mut notes = Vec::new();
     let (sources, destinations) = (explainer.subjects(source, &mut notes)?, explainer.subjects(name, &mut notes)?);
-    let count = sources.len() * destinations.len();
-    if count > MAX_PAIRS {
-        let text =
-            format!("the query matches {count} node pairs (limit: {MAX_PAIRS}); narrow the source or destination");
-        return Err(ExplainError::Question(text));
-    }
-    let devices = explainer.devices_of(&[&sources, &destinations])?;
-    let classes = explainer.apply_full_policy(&devices)?;
-    let evaluator = SshEvaluator { explainer, locations: RuleLocations::of(&explainer.text), user };
-    let mut sessions = evaluator.sessions(&classes, &sources, &destinations)?;
-    notes.extend(apply_exceptions(explainer, &devices, &mut sessions)?);
+    let query = Query::new(explainer, &sources, &destinations)?;
+    let evaluator =
+        SshEvaluator { explainer, classes: &query.classes, locations: RuleLocations::of(&explainer.text), user };
+    let mut groups = query.groups(explainer)?;
+    groups.retain(|group| !group.first.source.routed && !group.first.destination.routed);
+    let mut sessions = evaluator.sessions(&groups)?;
+    notes.extend(apply_exceptions(explainer, &query.devices, &mut sessions)?);
     notes.extend(evaluator.apply_recording(&mut sessions)?);
-    let allowed = sessions.iter().filter(|session| session.decision.is_some()).count();
-    let queried = sessions.len();
+    sessions.sort_unstable_by_key(|session| session.group.first.position);
+    let select = |allowed: bool| sessions.iter().filter(move |session| session.decision.is_some() == allowed);
+    let [allowed, denied] = [true, false].map(|allowed| select(allowed).map(|it| it.group.count).sum::<usize>());
+    let queried = allowed + denied;
     if queried == 0 {
         notes.push("the query does not match two different nodes, which an SSH session requires".into());
     }
     if sessions.iter().any(|session| {
-        session.decision.is_some() && !session.packets && explainer.wireguard_peer(session.from).is_none()
+        session.decision.is_some() && !session.packets && explainer.wireguard_peer(session.group.first.source).is_none()
     }) {
         notes.push(format!(
             "an SSH rule is not enough: the policy must also allow traffic to port {PORT}; see \"policy explain \
@@ -120,19 +114,16 @@ pub(super) fn explain(explainer: &Explainer, source: &str, destination: &str) ->
             quorumscale_util::shell::word(format_args!("{name}:{PORT}"))
         ));
     }
-    notes.extend(evaluator.approvals(&sources, &destinations));
-    sessions.sort_by_key(|session| (session.decision.is_some(), session.position));
+    notes.extend(evaluator.approvals(&sources, &destinations)?);
     let near =
-        sessions.first().filter(|session| session.decision.is_none() && explainer.wireguard_peer(session.to).is_none());
-    let near = near.filter(|session| !session.lacks_recorder).map(|session| evaluator.near(session));
-    let pairs = sessions.iter().take(MAX_SHOWN).map(|session| evaluator.pair(session));
+        select(false).next().filter(|session| explainer.wireguard_peer(session.group.first.destination).is_none());
+    let near = near.filter(|session| !session.lacks_recorder).map(|session| evaluator.near(session.group.first));
+    let shown = [false, true].map(|allowed| pairs::first_pairs(select(allowed).map(|it| (*it.group, it))));
+    let pairs = shown.into_iter().flatten().take(MAX_SHOWN).map(|(pair, session)| evaluator.pair(pair, session));
     let pairs: Vec<SshPair> = pairs.collect::<Result<_, _>>()?;
     let rule_names = pairs.iter().filter_map(|pair| Some(pair.rule.as_ref()?.name.as_str())).collect();
     notes.extend(explainer.expiry_notes(&rule_names, &sources));
-    let accepted = sessions.iter().filter(|session| session.decision.is_some());
-    notes.extend(
-        explainer.obstacle_notes(&accepted.map(|session| (session.from, session.to)).collect::<Vec<_>>(), true),
-    );
+    notes.extend(explainer.obstacle_notes(pairs::ends(select(true).map(|session| *session.group)), true));
     Ok(SshExplanation {
         source: source.into(),
         user: user.into(),
@@ -154,10 +145,11 @@ fn apply_exceptions(
 ) -> Result<Vec<String>, OverBudget> {
     let (exceptions, mut found, mut server) = (Exceptions::new(explainer, devices), Vec::new(), None);
     for session in sessions {
-        let exception = exceptions.between(session.from, session.to)?;
+        let NodePair { source, destination, .. } = session.group.first;
+        let exception = exceptions.between(source, destination)?;
         session.packets = exception.map_or(session.packets, Exception::allows);
         found.extend(exception);
-        if let Some(peer) = explainer.wireguard_peer(session.to) {
+        if let Some(peer) = explainer.wireguard_peer(destination) {
             (session.decision, server) = (None, Some(peer));
         }
     }
@@ -172,17 +164,14 @@ fn apply_exceptions(
 
 struct SshEvaluator<'a> {
     explainer: &'a Explainer<'a>,
+    classes: &'a Classes,
     locations: RuleLocations<'a>,
     user: &'a str,
 }
 
-/// A session between two nodes, and the destination's decision.
+/// The sessions of a group's pairs, and the destinations' decision.
 struct Session<'s> {
-    from: &'s Subject,
-    to: &'s Subject,
-    node: NodeId,
-    /// The indexes of the source and the destination in the query.
-    position: (usize, usize),
+    group: &'s PairGroup<'s>,
     /// The local user and whether the session requires approval, or `None` if it is denied.
     decision: Option<(String, bool)>,
     /// Whether packets reach the SSH port.
@@ -192,38 +181,22 @@ struct Session<'s> {
 }
 
 impl SshEvaluator<'_> {
-    /// Evaluates all pairs. Renders the rules of each destination once.
-    fn sessions<'s>(
-        &self,
-        classes: &Classes,
-        sources: &'s [Subject],
-        destinations: &'s [Subject],
-    ) -> Result<Vec<Session<'s>>, OverBudget> {
-        let mut sessions = Vec::new();
-        for (column, to) in destinations.iter().enumerate().filter(|(_, to)| !to.routed) {
-            let Some(node) = to.device.as_ref().map(|device| device.id) else { continue };
-            let (rules, filter) = (self.explainer.ssh_rules(classes, node)?, self.explainer.filter(classes, node)?);
-            let steps =
-                rules.iter().map(ClientSshRule::steps).chain(filter.iter().map(FilterRule::steps)).sum::<usize>();
-            for (row, from) in sources.iter().enumerate().filter(|(_, from)| !from.routed) {
-                if from.device.as_ref().is_some_and(|from| from.id == node) {
-                    continue;
-                }
-                self.explainer.budget.spend(4 * steps)?;
-                self.explainer.budget.keep(self.user.len())?;
+    /// Evaluates the first pair of each group. The result is ordered by destination.
+    fn sessions<'s>(&self, groups: &'s [PairGroup<'s>]) -> Result<Vec<Session<'s>>, OverBudget> {
+        let budget = self.explainer.budget;
+        budget.keep(groups.len().saturating_mul(size_of::<Session>() + self.user.len()))?;
+        let mut sessions = Vec::with_capacity(groups.len());
+        for positions in pairs::by_destination(groups.iter().map(|group| group.first)) {
+            let example = groups[positions[0]].first;
+            let logins = Logins::new(&self.explainer.ssh_rules(self.classes, example.node())?, self.user);
+            let filter = self.explainer.filter_at(self.classes, example, 6, PORT)?;
+            budget.spend(positions.len() * (20 + 4 * filter.iter().map(FilterRule::steps).sum::<usize>()))?;
+            for group in positions.into_iter().map(|position| &groups[position]) {
+                let (from, to) = (group.first.source, group.first.destination);
                 let all = from.ips.iter().flat_map(|from| to.ips.iter().map(move |to| (*from, *to)));
                 let mut packets = all.map(|(from, to)| FilterPacket { from, to, protocol: 6, port: PORT });
                 let packets = packets.any(|packet| filter.iter().any(|rule| rule.allows_packet(&packet)));
-                let decision = decide(&rules, &from.ips, self.user);
-                sessions.push(Session {
-                    from,
-                    to,
-                    node,
-                    position: (row, column),
-                    decision,
-                    packets,
-                    lacks_recorder: false,
-                });
+                sessions.push(Session { group, decision: logins.decide(&from.ips), packets, lacks_recorder: false });
             }
         }
         Ok(sessions)
@@ -254,14 +227,14 @@ impl SshEvaluator<'_> {
         Ok(notes.into_iter().map(|(number, note)| format!("ssh[{number}]: {note}")).collect())
     }
 
-    fn pair(&self, session: &Session) -> Result<SshPair, OverBudget> {
+    fn pair(&self, pair: NodePair, session: &Session) -> Result<SshPair, OverBudget> {
         let number = if session.decision.is_some() { self.deciding(session)? } else { None };
         let period = number.and_then(|number| self.explainer.policy.ssh[number].check);
         let rule = number.map(|number| self.locations.entry("ssh", number));
         self.explainer.budget.keep(2 * rule.as_ref().map_or(0, |rule| rule.text.len()))?;
         Ok(SshPair {
-            source: session.from.show(self.explainer, None),
-            destination: session.to.show(self.explainer, None),
+            source: pair.source.show(self.explainer, None),
+            destination: pair.destination.show(self.explainer, None),
             action: match &session.decision {
                 None => "deny".into(),
                 Some((_, true)) => "check".into(),
@@ -274,12 +247,21 @@ impl SshEvaluator<'_> {
         })
     }
 
-    /// Returns the index of the deciding rule. Rules with `check` apply first.
+    /// Returns the index of the rule that decides an allowed session. Rules with `check` apply first.
     fn deciding(&self, session: &Session) -> Result<Option<usize>, OverBudget> {
+        let (pair, program) = (session.group.first, &self.classes.program);
+        let bits = |end: &Subject| Some(&self.classes.traits_of(end.device.as_ref()?.id)?.bits);
+        let (Some(from), Some(to)) = (bits(pair.source), bits(pair.destination)) else { return Ok(None) };
+        self.explainer.budget.spend(10 + 2 * program.ssh.len())?;
         let rules = || self.explainer.policy.ssh.iter().enumerate();
         let checked = rules().filter(|(_, rule)| rule.check.is_some());
-        for (number, rule) in checked.chain(rules().filter(|(_, rule)| rule.check.is_none())) {
-            if self.accepts(rule.clone(), session)? {
+        let ordered = checked.chain(rules().filter(|(_, rule)| rule.check.is_none())).zip(&program.ssh);
+        let mut candidates = ordered
+            .filter(|(_, it)| (it.destinations.intersects(to) || it.is_for_own(to)) && it.is_from(program, from))
+            .peekable();
+        while let Some(((number, rule), _)) = candidates.next() {
+            // One of the rules allows the session, so the last one needs no test.
+            if candidates.peek().is_none() || self.accepts(rule.clone(), pair)? {
                 return Ok(Some(number));
             }
         }
@@ -287,19 +269,19 @@ impl SshEvaluator<'_> {
     }
 
     /// Returns true if a policy with only this rule allows the session.
-    fn accepts(&self, rule: SshRule, session: &Session) -> Result<bool, OverBudget> {
-        let ends = [session.from, session.to].into_iter().filter_map(|end| end.device.as_ref());
+    fn accepts(&self, rule: SshRule, pair: NodePair) -> Result<bool, OverBudget> {
+        let ends = [pair.source, pair.destination].into_iter().filter_map(|end| end.device.as_ref());
         // Routes don't affect SSH rules.
         let devices: Vec<Device> = ends.map(|device| device.narrowed(&AddressSet::default())).collect();
-        let rules = self.explainer.ssh_rules(&self.explainer.with_ssh_rule(rule, &devices)?, session.node)?;
-        Ok(decide(&rules, &session.from.ips, self.user).is_some())
+        let rules = self.explainer.ssh_rules(&self.explainer.with_ssh_rule(rule, &devices)?, pair.node())?;
+        Ok(Logins::new(&rules, self.user).decide(&pair.source.ips).is_some())
     }
 
     /// Returns the rules that come closest to allowing the session.
-    fn near(&self, session: &Session) -> Result<Vec<NearMiss>, OverBudget> {
+    fn near(&self, pair: NodePair) -> Result<Vec<NearMiss>, OverBudget> {
         let mut near = Vec::new();
         for (number, rule) in self.explainer.policy.ssh.iter().enumerate() {
-            near.extend(self.missed(number, rule, session)?);
+            near.extend(self.missed(number, rule, pair)?);
             // Each description may repeat a long login name, so only the closest are kept.
             near.sort_by_key(|(rank, _)| *rank);
             near.truncate(MAX_NEAR_MISSES);
@@ -307,16 +289,16 @@ impl SshEvaluator<'_> {
         Ok(near.into_iter().map(|(_, miss)| miss).collect())
     }
 
-    fn missed(&self, number: usize, rule: &SshRule, session: &Session) -> Result<Option<(u8, NearMiss)>, OverBudget> {
+    fn missed(&self, number: usize, rule: &SshRule, pair: NodePair) -> Result<Option<(u8, NearMiss)>, OverBudget> {
         self.explainer.budget.spend(self.user.len())?;
-        if let Some(unmet) = self.explainer.unmet_postures(&rule.postures, session.from)?
-            && self.accepts(SshRule { postures: Arc::default(), ..rule.clone() }, session)?
+        if let Some(unmet) = self.explainer.unmet_postures(&rule.postures, pair.source)?
+            && self.accepts(SshRule { postures: Arc::default(), ..rule.clone() }, pair)?
         {
             return Ok(Some((0, NearMiss::of_posture(self.locations.entry("ssh", number), &unmet))));
         }
         let all_nodes = || vec![Alias::Member, Alias::Tagged];
         let requested_user = || vec![SshUser::Literal(self.user.into())];
-        let is_accepted = |rule: SshRule| self.accepts(rule, session);
+        let is_accepted = |rule: SshRule| self.accepts(rule, pair);
         let texts = |field: &str| few(&self.locations.texts("ssh", number, field));
         let is_source = is_accepted(SshRule { destinations: all_nodes(), users: requested_user(), ..rule.clone() })?;
         let is_pair = is_accepted(SshRule { users: requested_user(), ..rule.clone() })?;
@@ -343,7 +325,8 @@ impl SshEvaluator<'_> {
     }
 
     /// Describes the unexpired approvals between the nodes.
-    fn approvals(&self, sources: &[Subject], destinations: &[Subject]) -> Vec<String> {
+    fn approvals(&self, sources: &[Subject], destinations: &[Subject]) -> Result<Vec<String>, OverBudget> {
+        self.explainer.budget.spend(2 * sources.len() * destinations.len())?;
         let ids = |subjects: &[Subject]| -> Vec<NodeId> {
             subjects.iter().filter_map(|subject| subject.device.as_ref()).map(|device| device.id).collect()
         };
@@ -360,16 +343,8 @@ impl SshEvaluator<'_> {
                 approval.by, approval.until
             )
         };
-        unexpired.take(MAX_NEAR_MISSES).map(text).collect()
+        Ok(unexpired.take(MAX_NEAR_MISSES).map(text).collect())
     }
-}
-
-/// Returns the local user and whether the session requires approval, or `None` if it is denied.
-fn decide(rules: &[ClientSshRule], from: &[IpAddr], user: &str) -> Option<(String, bool)> {
-    rules
-        .iter()
-        .filter(|rule| rule.is_from(from))
-        .find_map(|rule| Some((rule.local_user_for(user)?, rule.requires_check())))
 }
 
 fn period_text(period: CheckPeriod) -> String {

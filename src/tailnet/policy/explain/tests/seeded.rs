@@ -2,8 +2,10 @@
 
 use super::*;
 use crate::PolicyView;
-use crate::reference::seeded::{ADDRESSES, PORTS, Seeded};
+use crate::reference::seeded::{ADDRESSES, OWNERS, PORTS, Seeded};
 use crate::tailnet::Tailnet;
+use std::collections::BTreeSet;
+use subject::Subject;
 
 const NODES: [&str; 6] = ["n1", "n2", "n3", "n4", "n5", "n6"];
 
@@ -61,4 +63,84 @@ fn route_lists_each_rule_in_the_routers_filter() {
             assert_eq!(Vec::from_iter(found.uses.into_iter().map(|it| it.rule.name)), expected, "seed {seed}");
         }
     }
+}
+
+/// Returns the rules that allow a pair in a policy of their own, with all nodes and routes.
+fn direct_rules(explainer: &Explainer, from: &Subject, to: &Subject, port: u16) -> BTreeSet<String> {
+    let ends = [from, to].into_iter().filter_map(|end| end.device.clone());
+    let routers = explainer.tailnet.devices.iter().filter(|device| !device.routes.is_empty()).cloned();
+    let devices: Vec<Device> = ends.chain(routers).collect();
+    let allowing = explainer.policy.rules.iter().flatten().filter(|rule| {
+        let classes = explainer.with_rule((*rule).clone(), &devices).expect("no limit");
+        let filter = explainer.filter(&classes, to.device.as_ref().expect("a node").id).expect("no limit");
+        let mut pairs = from.ips.iter().flat_map(|from| to.ips.iter().map(move |to| (*from, *to)));
+        pairs.any(|(from, to)| {
+            let packet = client_rules::FilterPacket { from, to, protocol: 6, port };
+            from.is_ipv4() == to.is_ipv4() && filter.iter().any(|rule| rule.allows_packet(&packet))
+        })
+    });
+    allowing.map(|rule| format!("{}[{}]", rule.number.0, rule.number.1)).collect()
+}
+
+#[test]
+fn access_of_groups_matches_each_pair() {
+    for seed in 0..20 {
+        let random = &mut Seeded(seed);
+        let (state, text) = (random.state(), random.policy().to_string());
+        let budget = Budget::with_limits(usize::MAX, 1 << 30);
+        let explainer = &Explainer::new(&text, &state, &budget).expect("a valid policy");
+        for _ in 0..3 {
+            let names = [(); 2].map(|()| random.pick(&[&OWNERS, &ADDRESSES[2..]]));
+            let [sources, destinations] = names.map(|name| explainer.subjects(name, &mut Vec::new()).expect(name));
+            let port = random.pick(&[&PORTS]).parse().expect("valid port");
+            let (mut pairs, mut rules) = (Vec::new(), BTreeSet::new());
+            for (from, to) in sources.chunks(1).flat_map(|from| destinations.chunks(1).map(move |to| (from, to))) {
+                let single = access::evaluate(explainer, from, to, 6, port).expect("no limit");
+                if single.allowed == 1 {
+                    rules.extend(direct_rules(explainer, &from[0], &to[0], port));
+                }
+                pairs.extend(single.pairs);
+            }
+            pairs.sort_by_key(|pair| pair.allowed);
+            let found = access::evaluate(explainer, &sources, &destinations, 6, port).expect("no limit");
+            let allowed = pairs.iter().filter(|pair| pair.allowed).count();
+            assert_eq!((found.asked, found.allowed), (pairs.len(), allowed), "seed {seed}: {names:?}");
+            assert_eq!(found.pairs, pairs[..pairs.len().min(pairs::MAX_SHOWN)], "seed {seed}: {names:?}");
+            assert_eq!(BTreeSet::from_iter(found.rules.into_iter().map(|it| it.rule.name)), rules, "seed {seed}");
+        }
+    }
+}
+
+#[test]
+fn ssh_of_groups_matches_each_pair() {
+    for seed in 0..15 {
+        let random = &mut Seeded(seed);
+        let (state, text) = (random.state(), random.policy().to_string());
+        let budget = Budget::with_limits(usize::MAX, 1 << 30);
+        let explainer = &Explainer::new(&text, &state, &budget).expect("a valid policy");
+        let (names, login) = ([(); 2].map(|()| random.pick(&[&OWNERS[7..]])), random.pick(&[&["root", "a"]]));
+        let query = |from: &str, to: &str| ssh::explain(explainer, from, &format!("{login}@{to}")).expect("no limit");
+        let [sources, destinations] = names.map(|name| {
+            let subjects = explainer.subjects(name, &mut Vec::new()).expect(name);
+            Vec::from_iter(subjects.iter().map(|subject| subject.show(explainer, None).node))
+        });
+        let each = sources.iter().flat_map(|from| destinations.iter().flat_map(move |to| query(from, to).pairs));
+        let mut pairs: Vec<SshPair> = each.collect();
+        pairs.sort_by_key(|pair| pair.action != "deny");
+        let (found, allowed) = (query(names[0], names[1]), pairs.iter().filter(|pair| pair.action != "deny").count());
+        assert_eq!((found.asked, found.allowed), (pairs.len(), allowed), "seed {seed}: {names:?}");
+        assert_eq!(found.pairs, pairs[..pairs.len().min(pairs::MAX_SHOWN)], "seed {seed}: {names:?}");
+    }
+}
+
+#[test]
+fn large_queries_have_exact_counts() {
+    let names: Vec<String> = (0..200).map(|n| format!("u{n}")).collect();
+    let state = tailnet(&names.iter().map(String::as_str).collect::<Vec<_>>());
+    let text = r#"{"groups": {"group:g": ["u1@", "u2@"]},
+        "grants": [{"src": ["group:g"], "dst": ["autogroup:member"], "ip": ["443"]}]}"#;
+    let found = access(text, &state, "autogroup:member", "autogroup:member:443");
+    assert_eq!((found.asked, found.allowed, found.pairs.len()), (200 * 199, 2 * 199, 50));
+    let question = Question::Ssh { source: "autogroup:member".into(), destination: "root@autogroup:member".into() };
+    assert!(matches!(explain(text, &state, &question), Ok(Explanation::Ssh(found)) if found.asked == 200 * 199));
 }
