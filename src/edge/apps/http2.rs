@@ -9,7 +9,7 @@ use crate::visitor_stream::VisitorStream;
 use futures::FutureExt;
 use h2::server::{Builder, SendResponse};
 use h2::{Reason, RecvStream, SendStream};
-use http::{HeaderMap, HeaderValue, Request, Response, header};
+use http::{HeaderMap, HeaderValue, Request, Response, StatusCode, header};
 use hyper::body::Body;
 use quorumscale_http2::LiteralHeaders;
 use quorumscale_state::Time;
@@ -44,7 +44,8 @@ pub async fn serve(
             connection.graceful_shutdown();
         }
         while let Poll::Ready(accepted) = connection.poll_accept(cx) {
-            let Some((request, reply)) = accepted.transpose()? else { return Poll::Ready(Ok(())) };
+            let Some((request, mut reply)) = accepted.transpose()? else { return Poll::Ready(Ok(())) };
+            invite_body(&request, &mut reply);
             tokio::spawn(respond(service.respond(with_body(request, &mut uploads)), reply));
         }
         // tokio's budget for a task limits how much the connection has read since the last call.
@@ -52,6 +53,17 @@ pub async fn serve(
         Poll::Pending
     })
     .await
+}
+
+/// Responds to `Expect: 100-continue`. The window limits what a visitor sends before it is admitted.
+fn invite_body(request: &Request<RecvStream>, reply: &mut SendResponse<Chunk>) {
+    let is_expected = request.headers().get(header::EXPECT).is_some_and(|value| value == "100-continue");
+    if is_expected && !request.body().is_end_stream() {
+        let mut interim = Response::new(());
+        *interim.status_mut() = StatusCode::CONTINUE;
+        // This only fails if the visitor has reset the stream.
+        let _ = reply.send_informational(interim);
+    }
 }
 
 fn with_body(request: Request<RecvStream>, uploads: &mut Uploads) -> Request<VisitorBody> {

@@ -26,6 +26,20 @@ async fn uploads_larger_than_the_window_arrive_intact() {
 }
 
 #[tokio::test]
+async fn upload_that_waits_for_an_invitation_gets_one() {
+    let fixture = Fixture::new().await;
+    let (client, connection) = h2::client::handshake(fixture.connect("h2").await.unwrap()).await.unwrap();
+    tokio::spawn(connection);
+    let request = http::Request::post(format!("https://{DOMAIN}/echo")).header(header::EXPECT, "100-continue");
+    let mut client = client.ready().await.unwrap();
+    let (mut response, mut body) = client.send_request(request.body(()).unwrap(), false).unwrap();
+    let interim = in_time(std::future::poll_fn(|cx| response.poll_informational(cx))).await;
+    assert_eq!(interim.unwrap().unwrap().status(), 100);
+    body.send_data(Bytes::from_static(b"x"), true).unwrap();
+    assert_eq!(in_time(response).await.unwrap().status(), 200);
+}
+
+#[tokio::test]
 async fn discarded_uploads_return_the_window() {
     let fixture = Fixture::new().await;
     let (mut client, data) = (fixture.http2().await, Bytes::from(vec![0; 400_000]));
