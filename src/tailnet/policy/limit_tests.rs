@@ -259,6 +259,32 @@ fn products_of_classes_and_rules_are_counted() {
 }
 
 #[test]
+fn names_in_recorded_ssh_rules_are_counted() {
+    let (nodes, tags) = (40, 300);
+    let users: Vec<String> = (0..nodes).map(|n| format!("u{n}")).collect();
+    let mut state = tailnet(&users.iter().map(String::as_str).collect::<Vec<_>>());
+    for n in 1..=nodes {
+        let (tag, policy_version) = (format!("tag:t{n}").parse().expect("valid tag"), state.policy_version());
+        run(&mut state, Command::SetTags { id: NodeId(n as u64), tags: [tag].into(), policy_version });
+    }
+    let steps = |policy: &Value| {
+        let question = Question::Ssh { source: "autogroup:tagged".into(), destination: "root@autogroup:tagged".into() };
+        let budget = Budget::with_limits(1 << 30, 1 << 30);
+        explain_within(&policy.to_string(), &state, &question, &budget).expect("query succeeds");
+        budget.steps()
+    };
+    let names = list(tags, |k| format!("tag:t{k}"));
+    let mut policy = json!({
+        "tagOwners": object(tags, |k| (format!("tag:t{k}"), json!([]))),
+        "ssh": [{"action": "accept", "src": names, "dst": names, "users": ["root"]}],
+    });
+    let unrecorded = steps(&policy);
+    // With a recorder, the query looks for the deciding rule of every pair of classes.
+    policy["ssh"][0]["recorder"] = json!(["tag:t1"]);
+    assert!(steps(&policy) >= unrecorded + nodes * (nodes - 1) * 2 * tags);
+}
+
+#[test]
 fn long_chains_of_tag_owners_are_counted() {
     let owners = object(300, |k| {
         (

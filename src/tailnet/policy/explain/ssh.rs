@@ -252,8 +252,9 @@ impl SshEvaluator<'_> {
         let (pair, program) = (session.group.first, &self.classes.program);
         let bits = |end: &Subject| Some(&self.classes.traits_of(end.device.as_ref()?.id)?.bits);
         let (Some(from), Some(to)) = (bits(pair.source), bits(pair.destination)) else { return Ok(None) };
-        self.explainer.budget.spend(10 + 2 * program.ssh.len())?;
         let rules = || self.explainer.policy.ssh.iter().enumerate();
+        let names: usize = rules().map(|(_, rule)| rule.sources.len() + rule.destinations.len()).sum();
+        self.explainer.budget.spend(10 + names)?;
         let checked = rules().filter(|(_, rule)| rule.check.is_some());
         let ordered = checked.chain(rules().filter(|(_, rule)| rule.check.is_none())).zip(&program.ssh);
         let mut candidates = ordered
