@@ -2,6 +2,7 @@
 
 use crate::reader::Reader;
 use crate::{Derp, RelayConfig, RelayListener, ServerUrl, key};
+use quorumscale_tailcfg::derp_map_file::{Mistake, NodeError, ParseError, check_map};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::num::NonZeroU16;
 use std::path::Path;
@@ -36,8 +37,13 @@ pub(super) fn derp(reader: &mut Reader, defaults: &RelayDefaults<'_>) -> Derp {
     let paths = reader.list("derp.paths");
     let paths: Vec<_> = paths.iter().map(|path| reader.resolve_path("derp.paths", path)).collect();
     let map = reader.non_empty("derp.map");
-    if let Some(Err(reason)) = map.as_deref().map(quorumscale_tailcfg::derp_map_file::check_map) {
-        reader.problem("derp.map", "", reason);
+    match map.as_deref().map(check_map) {
+        // Release 0.5.0 stored such maps, and a problem would keep all stored settings from being applied.
+        Some(Err(ParseError::Mistake(
+            mistake @ (Mistake::LargeRegionId(_) | Mistake::Node { error: NodeError::InvalidHostname(_), .. }),
+        ))) => reader.ignore_value(format!("derp.map: {mistake}")),
+        Some(Err(reason)) => reader.problem("derp.map", "", reason),
+        Some(Ok(())) | None => {}
     }
     // Clients need a relay to reach "Running", so enable the built-in one unless others are configured.
     let other_relays = !urls.is_empty() || !paths.is_empty() || map.is_some();

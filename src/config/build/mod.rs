@@ -36,6 +36,7 @@ pub(super) fn config(reader: &mut Reader, source: Source, root: bool) -> Config 
     let data_dir = general::data_dir(reader, root);
     let listen_addr = general::listen_addr(reader);
     let ca = tls::authority(reader);
+    check_release_url(reader);
     let tls = tls::tls(reader, listen_addr, &ca);
     let server_url = general::server_url(reader, listen_addr, tls.is_some());
     tls::check_name(reader, tls.as_ref(), &server_url);
@@ -157,4 +158,23 @@ fn membership(cluster: &ClusterConfig) -> String {
         _ if is_listed => format!("replica {id} of {count} in cluster.peers"),
         _ => format!("replica {id}, which joins the {count} in cluster.peers"),
     }
+}
+
+/// Reports a URL that the HTTP client cannot request. The cluster refuses it as a new value, but a file or a stored
+/// setting still loads, because release 0.5.0 accepted it.
+fn check_url(reader: &mut Reader, key: &str, url: &str) {
+    if let Err(error) = quorumscale_util::address::url(url) {
+        reader.ignore_value(format!("{key} {:?}: {error}", quorumscale_util::redact::text(url)));
+    }
+}
+
+/// Like [`check_url`], with the rules of `cluster upgrade start`.
+fn check_release_url(reader: &mut Reader) {
+    let Some(url) = reader.find(crate::key::UPGRADE_RELEASE_URL) else { return };
+    let reason = match quorumscale_util::outbound::parse_url(&url) {
+        Ok(parsed) if parsed.query().is_none() => return,
+        Ok(_) => "must be the URL of a directory, without a query".to_owned(),
+        Err(error) => error.to_string(),
+    };
+    reader.ignore_value(format!("upgrade.release_url {:?}: {reason}", quorumscale_util::redact::endpoint(&url)));
 }

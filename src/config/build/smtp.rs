@@ -35,9 +35,11 @@ fn check_oauth(reader: &mut Reader, security: &str) -> bool {
         reader.problem(key, "", "must be set together with the other smtp.oauth settings");
     }
     if let Some(url) =
-        values[0].as_ref().filter(|url| !url.starts_with("https://") || quorumscale_util::address::url(url).is_err())
+        values[0].as_ref().filter(|url| !url.starts_with("https://") || url.parse::<http::Uri>().is_err())
     {
         reader.problem(KEYS[0], &quorumscale_util::redact::text(url), "must be an https:// URL");
+    } else if let Some(url) = &values[0] {
+        super::check_url(reader, KEYS[0], url);
     }
     if security == "none" {
         reader.problem("smtp.security", security, "would expose the OAuth token: use starttls or tls");

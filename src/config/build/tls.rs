@@ -98,12 +98,15 @@ fn files(reader: &mut Reader) -> Option<TlsFiles> {
 fn directory(reader: &mut Reader) -> String {
     const KEY: &str = "acme_url";
     let url = reader.text_or_default(KEY);
-    if !quorumscale_util::address::url(&url).is_ok_and(|uri| uri.scheme_str() == Some("https")) {
+    let uri: Option<http::Uri> = url.parse().ok();
+    if uri.is_none_or(|uri| uri.scheme_str() != Some("https") || uri.host().is_none()) {
         reader.problem(
             KEY,
             &url,
             format_args!("must be the https:// URL of a CA's directory, such as {}", default_of(KEY)),
         );
+    } else {
+        super::check_url(reader, KEY, &url);
     }
     url
 }

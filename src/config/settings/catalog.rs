@@ -422,7 +422,7 @@ declare! {
         UPGRADE_RELEASE_URL: Text = "upgrade.release_url", Unset,
             "The URL of a directory that always has the latest release. If set, each replica checks it daily, and the \
              cluster's status reports a newer release.",
-            check(is_url, "must be an http:// or https:// URL of at most 2048 bytes"),
+            check(is_link, "must be an http:// or https:// URL of at most 2048 bytes"),
             example("https://example.com/quorumscale/latest"), label("Check for new releases at"),
             manual("guides/upgrading#check-for-new-releases");
     }
@@ -555,11 +555,7 @@ fn is_policy_group(text: &str) -> bool {
     text.strip_prefix("group:").is_some_and(|name| !name.is_empty() && !name.contains('@'))
 }
 
-fn is_url(text: &str) -> bool {
-    text.len() <= quorumscale_util::outbound::MAX_URL_LENGTH && quorumscale_util::address::url(text).is_ok()
-}
-
-/// Only browsers open a link, and they accept more than [`is_url`], such as international domains.
+/// Stored values are checked too, so stricter rules belong in `build`, with `Reader::ignore_value`.
 fn is_link(text: &str) -> bool {
     let rest = text.strip_prefix("https://").or_else(|| text.strip_prefix("http://"));
     rest.is_some_and(|rest| !rest.is_empty()) && !text.contains(char::is_whitespace) && text.len() <= 2048

@@ -196,3 +196,22 @@ fn only_local_keys_are_outside_the_catalog() {
         assert_ne!(is_setting, is_local(key.path), "{} must be either in the catalog or local", key.path);
     }
 }
+
+#[test]
+fn values_that_an_earlier_release_stored_load_but_cannot_be_stored_again() {
+    let source = loaded("smtp: {host: a.example, from: a@a.example, username: vpn, oauth: {token_url: 'https://a.example', client_id: id, client_secret: s}}").source;
+    for (key, value) in [
+        ("derp.map", "regions: {70000: {nodes: [{hostname: a.example}]}}"),
+        ("derp.map", "regions: {900: {nodes: [{hostname: 'a.example:443'}]}}"),
+        ("smtp.oauth.token_url", "https://a.example:0/token"),
+        ("upgrade.release_url", "https://a.example:99999/latest"),
+        ("upgrade.release_url", "https://bob:hunter2@a.example/latest"),
+        ("upgrade.release_url", "https://a.example/latest?key=hunter2"),
+    ] {
+        let resolved = source.resolve(&[(key, serde_json::Value::from(value))].into());
+        assert!(resolved.problems.is_empty(), "{:?}", resolved.problems);
+        let reported = resolved.ignored.join("; ");
+        assert!(reported.contains(key) && !reported.contains("hunter2"), "{value}: {reported}");
+    }
+    assert!(warnings("acme_url: https://a.example:0/dir").iter().any(|text| text.starts_with("acme_url")));
+}

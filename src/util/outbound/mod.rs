@@ -135,17 +135,8 @@ impl Outbound {
     /// Validates a URL before it is stored, so that mistakes are reported early. Host names are not resolved: only the
     /// check at the time of each connection is conclusive.
     pub fn check_url(&self, text: &str) -> Result<Uri, UrlError> {
-        if text.len() > MAX_URL_LENGTH {
-            return Err(UrlError::TooLong(text.len()));
-        }
-        if text.contains('#') {
-            return Err(UrlError::Fragment);
-        }
-        let url = crate::address::url(text)?;
+        let url = parse_url(text)?;
         let authority = url.authority().ok_or(UrlError::Malformed)?;
-        if authority.as_str().contains('@') {
-            return Err(UrlError::Credentials);
-        }
         let host = authority.host().trim_start_matches('[').trim_end_matches(']');
         if let Ok(address) = host.parse() {
             self.check_address(address)?;
@@ -239,6 +230,22 @@ impl Outbound {
             _ => Ok(()),
         }
     }
+}
+
+/// Applies the rules of [`Outbound::check_url`] that don't depend on the destination's address.
+pub fn parse_url(text: &str) -> Result<Uri, UrlError> {
+    if text.len() > MAX_URL_LENGTH {
+        return Err(UrlError::TooLong(text.len()));
+    }
+    if text.contains('#') {
+        return Err(UrlError::Fragment);
+    }
+    let url = crate::address::url(text)?;
+    let authority = url.authority().ok_or(UrlError::Malformed)?;
+    if authority.as_str().contains('@') {
+        return Err(UrlError::Credentials);
+    }
+    Ok(url)
 }
 
 /// Returns the kind of a restricted address, or `None` if the address is not restricted.
