@@ -223,6 +223,11 @@ fn region(reader: &mut Reader, defaults: &RelayDefaults<'_>) -> (u32, String, St
         // Replicas that share a file get the same ID. They resolve the conflict in `server/region.rs`.
         Some(id) => id,
     };
+    // Headscale and release 0.5.0 start with such an ID.
+    if u16::try_from(region_id).is_err() && reader.is_set(KEY) {
+        reader
+            .warn(format!("{KEY} {region_id}: must be between 1 and 65535, or clients may be unable to use the relay"));
+    }
     let code = reader.non_empty("derp.server.region_code").unwrap_or_else(|| format!("replica-{}", defaults.replica));
     let name = reader.non_empty("derp.server.region_name").unwrap_or_else(|| format!("Replica {}", defaults.replica));
     (region_id, code, name)

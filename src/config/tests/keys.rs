@@ -215,3 +215,11 @@ fn values_that_an_earlier_release_stored_load_but_cannot_be_stored_again() {
     }
     assert!(warnings("acme_url: https://a.example:0/dir").iter().any(|text| text.starts_with("acme_url")));
 }
+
+#[test]
+fn large_region_id_loads_with_a_warning() {
+    for (id, count) in [(65_535, 0), (70_000, 1)] {
+        let warnings = warnings(&format!("derp: {{server: {{region_id: {id}}}}}"));
+        assert_eq!(warnings.iter().filter(|text| text.starts_with("derp.server.region_id")).count(), count, "{id}");
+    }
+}
