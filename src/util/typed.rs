@@ -17,6 +17,13 @@ pub fn visible(text: &str) -> Cow<'_, str> {
     if text.is_ascii() { text.into() } else { text.chars().filter(|c| !is_invisible(*c)).nfc().collect() }
 }
 
+/// Returns the first invisible character in a name, except for those that shape the preceding letter or emoji.
+pub fn stray_invisible(text: &str) -> Option<char> {
+    let shapes = |before: char, c: char| !before.is_ascii() && matches!(c, '\u{200c}' | '\u{200d}' | '\u{fe0f}');
+    let mut pairs = std::iter::once(' ').chain(text.chars()).zip(text.chars());
+    pairs.find(|&(before, c)| is_invisible(c) && !shapes(before, c)).map(|(_, c)| c)
+}
+
 /// Like [`visible`], and also removes the surrounding space.
 pub fn clean(text: &str) -> Cow<'_, str> {
     match visible(text) {

@@ -166,3 +166,15 @@ fn attribute_that_stops_clients_is_rejected_and_never_sent() {
     let attributes = CompiledPolicies::default().in_force(&state).attributes(state.nodes().next().expect("a node"));
     assert_eq!(attributes.keys().collect::<Vec<_>>(), ["drive:share"]);
 }
+
+#[test]
+fn invisible_character_in_a_name_is_refused_unless_the_policy_is_stored() {
+    for (section, name) in [("tagOwners", "tag:web\u{200b}"), ("groups", "group:o\u{200b}ps")] {
+        let text = format!(r#"{{"grants": [], "{section}": {{"{name}": []}}}}"#);
+        let error = Policy::parse_submitted(&text, &State::default()).err().expect("an error").to_string();
+        assert!(error.contains("invisible character U+200B"), "{error}");
+        assert!(Policy::parse(&text).is_ok(), "{text}");
+    }
+    let emoji = "{\"grants\": [], \"groups\": {\"group:\u{2764}\u{fe0f}\": []}}";
+    assert!(Policy::parse_submitted(emoji, &State::default()).is_ok());
+}
