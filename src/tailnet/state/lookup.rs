@@ -3,7 +3,7 @@
 //! The policy has its own rules for names (see [`crate::policy_names`]), because it must not fail when a name is reused.
 
 use crate::{Node, NodeId, State, User};
-use quorumscale_util::typed;
+use quorumscale_util::{email, typed};
 use std::sync::Arc;
 
 /// The maximum number of candidates in an error.
@@ -38,16 +38,22 @@ impl UserLookupError {
 pub struct UserReference {
     id: Option<u64>,
     label: Option<String>,
+    /// The address in text such as `Dana <dana@example.com>`.
+    address: Option<String>,
 }
 
 impl UserReference {
     pub fn parse(text: &str) -> Self {
         let text = typed::clean(text);
         match text.strip_prefix('#').and_then(number) {
-            Some(id) => Self { id: Some(id), label: None },
+            Some(id) => Self { id: Some(id), label: None, address: None },
             None => {
                 let label = Some(crate::policy_names::bare(&text)).filter(|label| !label.is_empty());
-                Self { id: number(&text), label: label.map(Into::into) }
+                Self {
+                    id: number(&text),
+                    label: label.map(Into::into),
+                    address: email::parse(&text).ok().filter(|address| address.as_str() != &*text),
+                }
             }
         }
     }
@@ -65,7 +71,8 @@ impl UserReference {
                 || typed::clean(&user.email).eq_ignore_ascii_case(label)
                 || user.provider_id == label
         };
-        self.id == Some(user.id.0) || self.label.as_deref().is_some_and(has_label)
+        self.id == Some(user.id.0)
+            || [&self.label, &self.address].into_iter().flatten().any(|label| has_label(label.as_str()))
     }
 }
 
@@ -109,5 +116,17 @@ impl State {
             (_, Some((label, domain))) if domain.eq_ignore_ascii_case(self.base_domain()) => self.node_by_name(label),
             _ => self.node_by_name(&name),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn address_may_have_a_display_name() {
+        let address = |text: &str| UserReference::parse(text).address;
+        assert_eq!(address("Lee, Dana <dana@example.com>").as_deref(), Some("dana@example.com"));
+        assert_eq!([address("dana"), address("#7"), address("A <a@b>, C <c@d>")], [None, None, None]);
     }
 }
