@@ -199,7 +199,7 @@ impl Sender {
         match response.status() {
             status if status.is_success() => Ok(status),
             status if status.is_redirection() => Err(DeliveryError::Redirect(status)),
-            _ => Err(DeliveryError::Rejected(response.refusal().await)),
+            _ => Err(DeliveryError::Rejected(response.refusal().await.without_parts_of(url.as_str()))),
         }
     }
 }

@@ -38,6 +38,18 @@ impl Refusal {
         Self { status: head.status, reason, retry_after: super::retry_after(&head.headers) }
     }
 
+    /// Also removes the short words of a URL's path and query, for a URL that is itself a secret.
+    #[must_use]
+    pub fn without_parts_of(self, url: &str) -> Self {
+        let mut secrets = RequestSecrets::default();
+        for part in redact::split_origin(url).1.split(['/', '?', '&', '=', ':']) {
+            secrets.add_encoded(part);
+            secrets.add_encoded(&part.to_ascii_lowercase());
+        }
+        let secrets: Vec<&str> = secrets.0.iter().map(|secret| secret.as_str()).collect();
+        Self { reason: reason::quote(&self.reason, &secrets), ..self }
+    }
+
     /// Returns true if the server wants fewer requests.
     pub fn asks_to_wait(&self) -> bool {
         self.status == StatusCode::TOO_MANY_REQUESTS || !self.retry_after.is_zero()
@@ -116,6 +128,13 @@ impl RequestSecrets {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn short_words_of_a_secret_url_are_removed() {
+        let refusal = Refusal { reason: "no hook 'fish' or swordfish on a.example".into(), ..Refusal::default() };
+        let refusal = refusal.without_parts_of("https://a.example/Fish/swordfish");
+        assert_eq!(refusal.reason, "no hook * or * on a.example".replace('*', redact::REDACTED));
+    }
 
     #[test]
     fn parts_of_a_url_are_secret_in_the_forms_that_servers_repeat() {
