@@ -7,6 +7,7 @@ use super::hujson::{Document, Reference};
 use super::tailnet::{PolicyUser, Tailnet};
 use super::user_index::UserIndex;
 use super::{Budget, Policy, PolicyError, parse};
+use jsonc_parser::ast::{ObjectProp, Value};
 use quorumscale_state::policy_names::{self, Namesake};
 use quorumscale_state::{Replica, State, apps};
 use quorumscale_util::hujson;
@@ -79,14 +80,22 @@ impl Policy {
 
     /// Like [`Policy::check`], with the caller's budget.
     pub fn check_within(text: &str, state: &State, budget: &Budget) -> Result<Self, PolicyError> {
-        Self::diagnose(text, state, budget).policy
+        // A policy file or an import that works with Headscale must load.
+        let names = |document: &Document| invisible_names(document, |span, message| document.warn(span, message));
+        Self::diagnose_with(text, state, budget, names).policy
     }
 
     /// Like [`Policy::check_within`], but also returns each error and warning separately. The tests run only if there
-    /// are no other errors.
+    /// are no other errors. An invisible character in a name is an error here, and only a warning there.
     pub fn diagnose(text: &str, state: &State, budget: &Budget) -> Diagnosis {
+        let names = |document: &Document| invisible_names(document, |span, message| document.reject(span, message));
+        Self::diagnose_with(text, state, budget, names)
+    }
+
+    fn diagnose_with(text: &str, state: &State, budget: &Budget, names: impl FnOnce(&Document)) -> Diagnosis {
         let state = &*policy_names::for_text(state, text);
         Diagnosis::of(text, parse::is_stored(text, state), |policy, document| {
+            names(document);
             check_domains(document, &state.users().filter_map(|user| domain_of(&user.email)).collect());
             check_replicas(document, state);
             super::ssh_forwarding::check_release(document, state);
@@ -114,6 +123,24 @@ impl Policy {
     /// Returns the warnings of the check that returned this policy.
     pub fn warnings(&self) -> &[Diagnostic] {
         &self.warnings
+    }
+}
+
+/// Reports definitions whose names look like other names. A reference must match a definition, so it needs no check.
+fn invisible_names(document: &Document, report: impl Fn(&ObjectProp<'_>, String)) {
+    const DEFINITIONS: [&str; 5] = ["groups", "hosts", "ipsets", "postures", "tagOwners"];
+    let Some(root) = &document.root else { return };
+    for section in &root.properties {
+        if DEFINITIONS.iter().any(|known| known.eq_ignore_ascii_case(section.name.as_str()))
+            && let Value::Object(definitions) = &section.value
+        {
+            for definition in &definitions.properties {
+                let name = definition.name.as_str();
+                if let Some(code) = quorumscale_util::typed::stray_invisible(name).map(u32::from) {
+                    report(definition, format!("{name:?} contains the invisible character U+{code:04X}; remove it"));
+                }
+            }
+        }
     }
 }
 

@@ -168,13 +168,15 @@ fn attribute_that_stops_clients_is_rejected_and_never_sent() {
 }
 
 #[test]
-fn invisible_character_in_a_name_is_refused_unless_the_policy_is_stored() {
+fn invisible_character_in_a_name_is_refused_except_in_files_and_stored_policies() {
     for (section, name) in [("tagOwners", "tag:web\u{200b}"), ("groups", "group:o\u{200b}ps")] {
         let text = format!(r#"{{"grants": [], "{section}": {{"{name}": []}}}}"#);
-        let error = Policy::parse_submitted(&text, &State::default()).err().expect("an error").to_string();
+        let error = diagnose(&text, &State::default()).policy.unwrap_err().to_string();
         assert!(error.contains("invisible character U+200B"), "{error}");
         assert!(Policy::parse(&text).is_ok(), "{text}");
+        let from_file = Policy::check(&text, &State::default()).unwrap();
+        assert!(from_file.warnings().iter().any(|warning| warning.message.contains("U+200B")), "{text}");
     }
     let emoji = "{\"grants\": [], \"groups\": {\"group:\u{2764}\u{fe0f}\": []}}";
-    assert!(Policy::parse_submitted(emoji, &State::default()).is_ok());
+    assert!(diagnose(emoji, &State::default()).policy.is_ok());
 }

@@ -84,29 +84,8 @@ impl Policy {
     /// Parses a document. The result must not be used if the document has errors afterward.
     pub(super) fn of_document(document: &Document) -> Self {
         let Some(root) = &document.root else { return Self::default() };
-        reject_invisible_names(document, root);
         let expansion = &mut Expansion::new(if document.is_stored { usize::MAX } else { MAX_SIZE });
         sections(document, Fields::all(document, root), expansion).unwrap_or_default()
-    }
-}
-
-/// Rejects definitions whose names look like other names. A reference must match a definition, so it needs no check.
-fn reject_invisible_names(document: &Document, root: &jsonc_parser::ast::Object) {
-    const DEFINITIONS: [&str; 5] = ["groups", "hosts", "ipsets", "postures", "tagOwners"];
-    for section in &root.properties {
-        if DEFINITIONS.iter().any(|known| known.eq_ignore_ascii_case(section.name.as_str()))
-            && let jsonc_parser::ast::Value::Object(definitions) = &section.value
-        {
-            for definition in &definitions.properties {
-                let name = definition.name.as_str();
-                if let Some(code) = quorumscale_util::typed::stray_invisible(name).map(u32::from) {
-                    document.reject(
-                        definition,
-                        format_args!("{name:?} contains the invisible character U+{code:04X}; remove it"),
-                    );
-                }
-            }
-        }
     }
 }
 
