@@ -199,7 +199,9 @@ fn only_local_keys_are_outside_the_catalog() {
 
 #[test]
 fn values_that_an_earlier_release_stored_load_but_cannot_be_stored_again() {
-    let source = loaded("smtp: {host: a.example, from: a@a.example, username: vpn, oauth: {token_url: 'https://a.example', client_id: id, client_secret: s}}").source;
+    let smtp = "smtp: {host: a.example, from: a@a.example, username: vpn, \
+                oauth: {token_url: 'https://a.example', client_id: id, client_secret: s}}";
+    let source = loaded(smtp).source;
     for (key, value) in [
         ("derp.map", "regions: {70000: {nodes: [{hostname: a.example}]}}"),
         ("derp.map", "regions: {900: {nodes: [{hostname: 'a.example:443'}]}}"),

@@ -86,7 +86,7 @@ impl Policy {
     }
 
     /// Like [`Policy::check_within`], but also returns each error and warning separately. The tests run only if there
-    /// are no other errors. An invisible character in a name is an error here, and only a warning there.
+    /// are no other errors. It also refuses invisible characters in names, which `check_within` only warns about.
     pub fn diagnose(text: &str, state: &State, budget: &Budget) -> Diagnosis {
         let names = |document: &Document| invisible_names(document, |span, message| document.reject(span, message));
         Self::diagnose_with(text, state, budget, names)
