@@ -99,7 +99,7 @@ async fn stock_client_reports_health_through_another_replica() {
     let fields = |node: &Value| node.as_object().expect("an object").keys().cloned().collect::<Vec<_>>();
     assert_eq!(fields(&get_json()), fields(&responsive));
     assert!(!get().contains("Health"));
-    api.reports(other, "/v1/node/1/health", "message", "did not respond within 1.5s").await;
+    api.reports(other, "/v1/node/1/health", "message", "did not respond within 3s").await;
 
     cluster.freeze(home);
     let replica_is_down = format!("connected to replica {home}, which is not responding");

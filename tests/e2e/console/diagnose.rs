@@ -56,7 +56,7 @@ async fn diagnosis_draws_the_path_and_the_cause() {
     browser.shows("Most relayed machines", PAGE_TIMEOUT).await;
     capture_at(&browser, "#relayed", "overview-relayed").await;
     browser.click("#relayed a[href='#/machines/1']").await;
-    browser.shows("Traffic was last measured", PAGE_TIMEOUT).await;
+    browser.shows("between visits to this page, most recently", PAGE_TIMEOUT).await;
     browser.until("document.querySelector('rect[data-kind=relay][height=\"100\"]')", PAGE_TIMEOUT).await;
     capture_at(&browser, ".connectivity-columns", "machine-connectivity").await;
 }
