@@ -155,7 +155,7 @@ async fn external_account_binding() {
     let email = "acme_email: admin@example.com\n";
     let wrong = format!("{email}acme_eab_kid: kid-2\nacme_eab_hmac_key: {KEY}\n");
     for (from, to, refusal) in
-        [(email, wrong.as_str(), Some("check acme_eab_kid and acme_eab_hmac_key")), ("kid-2", "kid-1", None)]
+        [(email, wrong.as_str(), Some("get a new acme_eab_kid and acme_eab_hmac_key")), ("kid-2", "kid-1", None)]
     {
         cluster.reconfigure(1, from, to);
         cluster.stop(1).await;
