@@ -34,6 +34,11 @@ data_dir: quorumscale-data
 # /var/run/headscale/headscale.sock when running as root, otherwise data_dir/quorumscale.sock.
 unix_socket: quorumscale-data/quorumscale.sock
 
+# The address for clients that reconnect with TLS on port 443. It is only opened if the port is
+# free, and clients use plain HTTP with a host name or a public address. An empty string turns it
+# off. Default: port 443 on the IP address of listen_addr.
+#fallback_listen_addr: ":443"
+
 # The networks of proxies that are trusted to report a client's address, through X-Forwarded-For or
 # the PROXY protocol.
 #trusted_proxies: []

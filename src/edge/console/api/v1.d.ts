@@ -1366,6 +1366,7 @@ export interface components {
       id: string;
       name: string;
       nat: components["schemas"]["NatType"];
+      relayedShare: number | null;
       udp: boolean | null;
     };
     NodesAnswer: {
