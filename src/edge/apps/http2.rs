@@ -20,6 +20,8 @@ use tokio_rustls::server::TlsStream;
 use tokio_util::sync::CancellationToken;
 
 const MAX_STREAMS: u32 = 128;
+/// Includes the streams that were reset, which stay in h2's send queues for as long as the visitor blocks those.
+pub const MAX_STORED_STREAMS: usize = 4 * MAX_STREAMS as usize;
 /// The upload data in flight on a connection. One blocked upload can only take half of it.
 const UPLOAD_WINDOW: u32 = 1 << 20;
 
@@ -45,6 +47,9 @@ pub async fn serve(
         }
         while let Poll::Ready(accepted) = connection.poll_accept(cx) {
             let Some((request, mut reply)) = accepted.transpose()? else { return Poll::Ready(Ok(())) };
+            if connection.num_wired_streams() > MAX_STORED_STREAMS {
+                return Poll::Ready(Err(h2::Error::from(Reason::ENHANCE_YOUR_CALM)));
+            }
             invite_body(&request, &mut reply);
             tokio::spawn(respond(service.respond(with_body(request, &mut uploads)), reply));
         }

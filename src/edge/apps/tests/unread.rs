@@ -150,6 +150,23 @@ async fn visitor_who_does_not_read_errors_for_head_loses_the_connection() {
 }
 
 #[tokio::test]
+async fn visitor_who_keeps_resetting_unread_responses_loses_the_connection() {
+    const CANCEL: [u8; 4] = [0, 0, 0, 8];
+    let fixture = Fixture::new().await;
+    let mut client = Blocked::new(&fixture).await;
+    for _ in 0..8 * crate::http2::MAX_STORED_STREAMS {
+        let id = client.next_id;
+        let _ = client.request("HEAD", "other.example.com", "/").await;
+        // A stream only stays if its response was queued before the reset.
+        tokio::time::sleep(Duration::from_millis(2)).await;
+        if client.frame(RST_STREAM, 0, id, &CANCEL).await.is_err() {
+            return;
+        }
+    }
+    panic!("the connection is still open");
+}
+
+#[tokio::test]
 async fn unread_events_are_limited_by_their_number() {
     let fixture = Fixture::new().await;
     let mut client = Blocked::new(&fixture).await;
