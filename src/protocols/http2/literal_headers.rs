@@ -2,6 +2,8 @@
 //!
 //! That crate's table keeps some values as slices of its read buffers, so a client could make each of a hundred entries
 //! hold 64 KiB for the life of the connection. Our table has copies, and leaves the crate's empty.
+//!
+//! The fields of trailers are dropped, because the crate would keep them for as long as their response is unread.
 
 use super::error::ProtocolError;
 use super::frame::{self, Frame};
@@ -37,6 +39,8 @@ struct Rewriter {
     block: Option<Block>,
     output: Bytes,
     oversized: usize,
+    /// The highest stream that has had a head. Another block on such a stream contains trailers.
+    last_stream: u32,
     /// The units of the task's budget to spend before more input is taken. tokio only counts reads from the socket, but
     /// one of those can have hundreds of frames, and each can expand to a whole head.
     debt: usize,
@@ -55,7 +59,8 @@ impl<S> LiteralHeaders<S> {
     pub fn new(stream: S, max_head: usize) -> Self {
         let (decoder, input, block, output) = Default::default();
         let unchanged = PREFACE.len();
-        let rewriter = Rewriter { max_head, decoder, unchanged, input, block, output, oversized: 0, debt: 0 };
+        let rewriter =
+            Rewriter { max_head, decoder, unchanged, input, block, output, oversized: 0, last_stream: 0, debt: 0 };
         Self { stream, rewriter }
     }
 }
@@ -115,6 +120,10 @@ impl Rewriter {
         if self.oversized > MAX_OVERSIZED {
             return Err(ProtocolError::general("too many oversized requests"));
         }
+        if block.stream <= self.last_stream {
+            fields.clear();
+        }
+        self.last_stream = self.last_stream.max(block.stream);
         let (mut output, mut rest) = (Vec::new(), &fields[..]);
         let (mut kind, mut flags) = (frame::HEADERS, if block.ends_stream { frame::END_STREAM } else { 0 });
         while let Some(part) = rest.split_off(..frame::MAX_PAYLOAD) {
@@ -239,12 +248,24 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn trailers_lose_their_fields_but_update_the_table() {
+        let last = END_HEADERS | END_STREAM;
+        let input =
+            frames(&[(HEADERS, END_HEADERS, 1, b""), (HEADERS, last, 1, INDEXED_PATH), (HEADERS, last, 3, &[NEWEST])]);
+        let literal = b"\x00\x05:path\x02/a";
+        let expected = frames(&[(HEADERS, END_HEADERS, 1, b""), (HEADERS, last, 1, b""), (HEADERS, last, 3, literal)]);
+        assert_eq!(rewritten(&input, 100, 1000).await.unwrap(), expected);
+    }
+
+    #[tokio::test]
     async fn flood_of_frames_yields_to_other_tasks() {
         // Adds a field with a value of 4,000 bytes to the table.
         let large = [&b"\x40\x01x\x7f\xa1\x1e"[..], &[b'a'; 4000]].concat();
-        let (empty, expanding) = ((DATA, 0, 1, &[0u8; 0][..]), (HEADERS, END_HEADERS, 1, &[NEWEST; 15][..]));
-        for (repeated, count, limit) in [(empty, 1000, 6000), (expanding, 10, 200_000)] {
-            let input = frames(&[vec![(HEADERS, END_HEADERS, 1, &large[..])], vec![repeated; count]].concat());
+        let (empty, expanding) = ((DATA, 0, &[0u8; 0][..]), (HEADERS, END_HEADERS, &[NEWEST; 15][..]));
+        for ((kind, flags, payload), count, limit) in [(empty, 1000u32, 6000), (expanding, 10, 200_000)] {
+            let mut list = vec![(HEADERS, END_HEADERS, 1, &large[..])];
+            list.extend((1..=count).map(|index| (kind, flags, 2 * index + 1, payload)));
+            let input = frames(&list);
             let (mut reader, mut output) = (LiteralHeaders::new(&input[..], 1 << 16), Vec::new());
             assert!(reader.read_to_end(&mut output).now_or_never().is_none());
             assert!(output.len() < limit, "{}", output.len());
