@@ -62,11 +62,11 @@ pub async fn serve(
 
 /// Responds to `Expect: 100-continue`. The window limits what a visitor sends before it is admitted.
 fn invite_body(request: &Request<RecvStream>, reply: &mut SendResponse<Chunk>) {
-    let is_expected = request.headers().get(header::EXPECT).is_some_and(|value| value == "100-continue");
-    if is_expected && !request.body().is_end_stream() {
+    let expectation = request.headers().get(header::EXPECT).map(HeaderValue::as_bytes);
+    if expectation.is_some_and(|value| value.eq_ignore_ascii_case(b"100-continue")) && !request.body().is_end_stream() {
         let mut interim = Response::new(());
         *interim.status_mut() = StatusCode::CONTINUE;
-        // This only fails if the visitor has reset the stream.
+        // The final response fails too if this does.
         let _ = reply.send_informational(interim);
     }
 }
