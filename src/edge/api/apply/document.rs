@@ -4,7 +4,8 @@ use super::types::ApplyProblem;
 use quorumscale_state::Role;
 use quorumscale_util::typed;
 use quorumscale_util::yaml;
-use serde::{Deserialize, Serialize};
+use serde::de::IgnoredAny;
+use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
 use serde_saphyr::{Location, Spanned};
 use std::collections::BTreeMap;
@@ -15,7 +16,7 @@ type Entries<T> = Vec<Spanned<T>>;
 #[derive(Default, Deserialize, Serialize)]
 #[serde(default, deny_unknown_fields)]
 pub(super) struct Document {
-    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    #[serde(skip_serializing_if = "BTreeMap::is_empty", deserialize_with = "locations")]
     pub settings: BTreeMap<String, Spanned<Value>>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub users: Entries<User>,
@@ -203,6 +204,12 @@ pub(super) struct ApiKey {
     pub secret_file: Option<String>,
     #[serde(skip_serializing)]
     pub secret_output_file: Option<String>,
+}
+
+/// Reads only where each setting is, because a [`Value`] cannot hold every number. [`Document::parse`] adds the values.
+fn locations<'de, D: Deserializer<'de>>(deserializer: D) -> Result<BTreeMap<String, Spanned<Value>>, D::Error> {
+    let settings = BTreeMap::<String, Spanned<IgnoredAny>>::deserialize(deserializer)?;
+    Ok(settings.into_iter().map(|(key, at)| (key, Spanned::new(Value::Null, at.referenced, at.defined))).collect())
 }
 
 impl Document {
