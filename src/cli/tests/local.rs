@@ -65,13 +65,14 @@ fn strict_configtest_fails_on_warnings() {
 
 #[test]
 fn configtest_reports_http_and_bad_values() {
-    let output = call("configtest").env("HEADSCALE_SERVER_URL", "http://head.example.com").run();
+    let dir = tempfile::tempdir().unwrap();
+    let file = dir.path().join("config.yaml");
+    std::fs::write(&file, "fallback_listen_addr: ''").unwrap();
+    let configtest = call("configtest").arg("-c").arg(file.to_str().unwrap());
+    let output = configtest.env("HEADSCALE_SERVER_URL", "http://head.example.com").run();
     assert_eq!((output.code, output.out.as_str()), (0, ""));
-    assert!(
-        output.err.starts_with("Warning: server_url \"http://head.example.com\" uses plain HTTP"),
-        "{}",
-        output.err
-    );
+    let warning = "Warning: fallback_listen_addr is off, and server_url \"http://head.example.com\" uses plain HTTP";
+    assert!(output.err.starts_with(warning), "{}", output.err);
     let output = call("configtest").env("HEADSCALE_SERVER_URL", "head.example.com").run();
     let message = "configuration error: the environment: server_url (from HEADSCALE_SERVER_URL) \
                    \"head.example.com\": must start with http:// or https://";

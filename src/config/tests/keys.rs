@@ -171,8 +171,8 @@ fn only_local_keys_are_outside_the_catalog() {
     /// The prefixes of the file-only keys.
     const LOCAL: [&str; 6] = [
         // Listeners and their certificates.
-        "listen_addr metrics_listen_addr unix_socket trusted_ tls_ acme_ console.enabled derp.server. \
-         dns.authoritative.listen_addr dns.authoritative.resolvers",
+        "listen_addr fallback_listen_addr metrics_listen_addr unix_socket trusted_ tls_ acme_ console.enabled \
+         derp.server. dns.authoritative.listen_addr dns.authoritative.resolvers",
         // Local files and programs, which callers of the API must not choose.
         "data_dir import_on_start initial_api_key noise.private_key_path policy.mode policy.path \
          dns.challenge_command log. cli.",

@@ -84,7 +84,7 @@ fn oidc_errors_name_the_key() {
         ("extra_params: [a]", "oidc.extra_params \"a\": must be a map"),
         ("extra_params: {a: [b]}", "must be a single value"),
         ("allowed_domains: ['a@example.com']", "oidc.allowed_domains \"a@example.com\": must be a domain"),
-        ("pkce: {method: s256}", "oidc.pkce.method \"s256\": must be S256 or plain"),
+        ("pkce: {method: sha256}", "oidc.pkce.method \"sha256\": must be S256 or plain"),
         ("email_verified_required: maybe", "oidc.email_verified_required \"maybe\": must be true or false"),
         ("strip_email_domain: true", "oidc.strip_email_domain"),
         ("expiry: 180d", "oidc.expiry"),

@@ -153,12 +153,13 @@ fn skips_unsupported_extra_records() {
 }
 
 #[test]
-fn warns_about_public_plain_http() {
+fn public_plain_http_needs_the_fallback_port() {
     for host in ["head.example.com", "203.0.113.1:8080"] {
-        let warnings = warnings(&format!("server_url: http://{host}"));
-        assert!(warnings[0].contains("tls_cert_path"), "{warnings:?}");
+        assert!(warnings(&format!("server_url: http://{host}")).is_empty());
+        let warnings = warnings(&format!("server_url: http://{host}\nfallback_listen_addr: ''"));
+        assert!(warnings[0].contains("Remove the key, or use https://"), "{warnings:?}");
     }
-    assert!(warnings("server_url: http://192.168.1.2:8080").is_empty());
+    assert!(warnings("server_url: http://192.168.1.2:8080\nfallback_listen_addr: ''").is_empty());
 }
 
 #[test]
