@@ -130,7 +130,10 @@ start_client() {
   ip link set "client$!" up
   ip route replace "192.0.2.1$1" dev "client$!" src "$host"
   inside "$1" sh -ec "ip link set lo up; ip link set eth0 up; ip address add 192.0.2.1$1/24 dev eth0; ip route add default via $host"
-  TS_DEBUG_ALWAYS_USE_DERP=1 nsenter "${namespaces[$1]}" "$programs/tailscaled" --no-logs-no-support \
+  # The daemon looks for its tunnel device in /sys.
+  # shellcheck disable=SC2016 # the inner shell expands it
+  TS_DEBUG_ALWAYS_USE_DERP=1 nsenter "${namespaces[$1]}" unshare --mount sh -ec 'mount -t sysfs sysfs /sys; exec "$@"' sh \
+    "$programs/tailscaled" --no-logs-no-support \
     --statedir "$cluster/$1" --socket "$cluster/$1.sock" >"$cluster/$1.log" 2>&1 &
   clients[$1]=$!
   wait_until "tailscaled to start" test -S "$cluster/$1.sock"

@@ -22,6 +22,8 @@ const UP_TIMEOUT_FLAG: &str = "--timeout=40s";
 const JOIN_TIMEOUT: Duration = Duration::from_secs(90);
 /// The `--tun` value that disables the tunnel device.
 const NO_DEVICE: &str = "userspace-networking";
+/// Runs its arguments with the `/sys` of the current network namespace, where the daemon looks for its tunnel device.
+const WITH_OWN_SYSFS: [&str; 6] = ["unshare", "--mount", "sh", "-ec", r#"mount -t sysfs sysfs /sys; exec "$@""#, "sh"];
 
 impl Tailscaled {
     /// Starts the daemon without a tunnel device, which would require root.
@@ -40,6 +42,9 @@ impl Tailscaled {
     /// killed when the namespace is removed.
     pub async fn start_in_namespace(network: &Network, replica: u64, device: Option<&str>) -> Tailscaled {
         let mut command = network.command(replica);
+        if device.is_some() {
+            command.args(WITH_OWN_SYSFS);
+        }
         command.arg(program("tailscaled"));
         Self::spawn(command, device.unwrap_or(NO_DEVICE)).await
     }
@@ -59,7 +64,7 @@ impl Tailscaled {
 
     /// Like [`Tailscaled::start_through`], with a tunnel device.
     pub async fn start_with_device(mut runner: Command) -> Tailscaled {
-        runner.arg(program("tailscaled"));
+        runner.args(WITH_OWN_SYSFS).arg(program("tailscaled"));
         Self::spawn(runner, "tailscale0").await
     }
 

@@ -55,7 +55,7 @@ async fn benchmark_against_direct_connection() {
 async fn add_peer(net: &mut FunnelLan) -> Tailscaled {
     net.lan.add_host(PEER);
     let mut runner = net.lan.command(PEER);
-    runner.args(["sh", "-c", r#"exec "$@" --tun=tailscale0"#, "sh"]);
+    runner.args(["unshare", "--mount", "sh", "-ec", r#"mount -t sysfs sysfs /sys; exec "$@" --tun=tailscale0"#, "sh"]);
     let peer = Tailscaled::start_through(runner).await;
     let key = net.lan.cli(1, "preauthkeys create --tags tag:other");
     peer.join(&net.lan.replica(1).url(), "laptop", &key, &["--netfilter-mode=off"]);
