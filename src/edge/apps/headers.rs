@@ -23,6 +23,8 @@ const FORWARDING: [&str; 9] = [
     "x-rewrite-url",
 ];
 const FORWARDING_PREFIX: &str = "x-forwarded-";
+/// Browsers keep about 180 cookies for a domain.
+pub const MAX_LIST_ITEMS: usize = 1000;
 
 /// Checks that a request is for a path on this domain, and reduces its URI to the path and query.
 pub fn check_target(request: &mut Parts, domain: &str) -> Result<(), Rejection> {
@@ -44,6 +46,18 @@ pub fn check_target(request: &mut Parts, domain: &str) -> Result<(), Rejection> 
 fn is_domain(authority: &str, domain: &str) -> bool {
     let (host, port) = authority.split_once(':').unwrap_or((authority, ""));
     host.strip_suffix('.').unwrap_or(host).eq_ignore_ascii_case(domain) && port.bytes().all(|it| it.is_ascii_digit())
+}
+
+/// Limits the lists that the proxy and the gate split. A connection is only charged for the size of a head, but each
+/// item costs far more time than its one or two bytes.
+pub fn check_lists(request: &Parts) -> Result<(), Rejection> {
+    let items = |list: &[u8], separator: u8| 1 + list.iter().filter(|byte| **byte == separator).count();
+    let in_header = |name: HeaderName, separator: u8| -> usize {
+        request.headers.get_all(name).into_iter().map(|value| items(value.as_bytes(), separator)).sum()
+    };
+    let segments = items(request.uri.path().as_bytes(), b'/');
+    let total = segments + in_header(header::COOKIE, b';') + in_header(header::CONNECTION, b',');
+    if total <= MAX_LIST_ITEMS { Ok(()) } else { Err(Rejection::TooManyItems) }
 }
 
 pub fn is_websocket_handshake(request: &Parts) -> bool {

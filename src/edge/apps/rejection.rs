@@ -10,6 +10,8 @@ pub enum Rejection {
     Misdirected,
     #[error("Only requests for a path are supported.")]
     NotAPath,
+    #[error("The request has too many cookies, path segments or connection options. Delete this site's cookies.")]
+    TooManyItems,
     #[error("There are too many requests. Try again in a few seconds.")]
     TooManyRequests,
     #[error("This server has lost contact with its cluster, so it cannot check your access. Try again later.")]
@@ -23,7 +25,7 @@ impl Rejection {
     pub fn respond(self) -> Response<Bytes> {
         let (status, outcome) = match self {
             Self::Misdirected => (StatusCode::MISDIRECTED_REQUEST, Outcome::Invalid),
-            Self::NotAPath => (StatusCode::BAD_REQUEST, Outcome::Invalid),
+            Self::NotAPath | Self::TooManyItems => (StatusCode::BAD_REQUEST, Outcome::Invalid),
             Self::TooManyRequests => (StatusCode::TOO_MANY_REQUESTS, Outcome::Limited),
             Self::NoQuorum => (StatusCode::SERVICE_UNAVAILABLE, Outcome::NoQuorum),
             Self::Unreachable => (StatusCode::BAD_GATEWAY, Outcome::Unreachable),

@@ -117,6 +117,7 @@ impl ConnectionService {
         let app = apps::get(&state, self.client.app).ok_or(Rejection::Misdirected)?;
         let (mut head, body) = request.into_parts();
         headers::check_target(&mut head, app.spec.domain.as_str())?;
+        headers::check_lists(&head)?;
         let is_websocket = headers::is_websocket_handshake(&head) && body.has_ended();
         let upgrade = head.extensions.remove::<OnUpgrade>().filter(|_| is_websocket);
         headers::clean_request(&mut head.headers);

@@ -32,6 +32,22 @@ async fn open_requests_are_limited_for_each_visitor() {
 }
 
 #[tokio::test]
+async fn request_with_too_many_list_items_is_refused() {
+    let fixture = Fixture::new().await;
+    for (count, status) in [(200, "200"), (crate::headers::MAX_LIST_ITEMS, "400")] {
+        for head in [
+            format!("GET / HTTP/1.1\nCookie: {}", "a=b;".repeat(count)),
+            format!("GET / HTTP/1.1\nCookie: {0}\nCookie: {0}", "a=b;".repeat(count / 2)),
+            format!("GET / HTTP/1.1\nConnection: {}a", "a,".repeat(count)),
+            format!("GET {} HTTP/1.1", "/a".repeat(count)),
+        ] {
+            let response = fixture.fetch(&format!("{head}\nHost: {DOMAIN}")).await;
+            assert_eq!(response.split(' ').nth(1), Some(status), "{head}: {response}");
+        }
+    }
+}
+
+#[tokio::test]
 async fn unread_response_counts_as_an_open_request() {
     let fixture = Fixture::new().await;
     let mut client = fixture.http2_with_window(1).await;
