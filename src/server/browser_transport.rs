@@ -88,7 +88,8 @@ pub async fn enforce(State(rules): State<Live<Rules>>, mut request: Request, nex
             _ if is_https => str::strip_prefix(pair, HOST_PREFIX),
             _ => Some(pair).filter(|pair| !(is_exposed && is_session(pair))),
         };
-        let accepted: Vec<_> = header.split(';').map(str::trim).filter_map(accept).collect();
+        // Any site in the domain can set a name that has a Unicode space before the prefix.
+        let accepted: Vec<_> = header.split(';').map(str::trim_ascii).filter_map(accept).collect();
         (!accepted.is_empty()).then(|| accepted.join("; "))
     });
     let mut response = next.run(request).await;
@@ -211,7 +212,7 @@ mod tests {
         };
         let layer = axum::middleware::from_fn_with_state(Live::from(rules.clone()), enforce);
         let request = Request::get(path);
-        let request = headers.iter().fold(request, |request, (name, value)| request.header(*name, *value));
+        let request = headers.iter().fold(request, |request, (name, value)| request.header(*name, value.as_bytes()));
         let router = axum::Router::new().fallback(handler).layer(layer);
         let response = router.oneshot(request.body(axum::body::Body::empty()).unwrap()).await.unwrap();
         let text = |name| response.headers().get(name).map_or("", |value| value.to_str().unwrap()).to_owned();
@@ -264,8 +265,10 @@ mod tests {
         ] {
             assert_eq!(send(&rules, SIGN_IN_PATH, &[LAN, sign, SESSION]).await, (200, BOUND.into(), String::new()));
         }
-        let planted = ("cookie", "quorumscale_session=planted; __Host-quorumscale_session=old");
-        assert_eq!(send(&rules, "/api/v1/node", &[LAN, planted]).await.2, SESSION.1);
+        for name in ["quorumscale_session", "\u{2000}__Host-quorumscale_session"] {
+            let planted = format!("{name}=planted; __Host-quorumscale_session=old");
+            assert_eq!(send(&rules, "/api/v1/node", &[LAN, ("cookie", &planted)]).await.2, SESSION.1);
+        }
         assert_eq!(send(&rules, "/console/", &[LAN]).await.1, "https://vpn.example.com/console/");
     }
 }

@@ -4,10 +4,11 @@ use axum::http::HeaderMap;
 use axum::http::header::COOKIE;
 
 /// Returns the name and value of each cookie. Other sites of the same domain can set cookies with any bytes, which must
-/// not hide ours.
+/// not hide ours. Only ASCII whitespace is trimmed, because browsers let those sites set a name that has a Unicode space
+/// before `__Host-`.
 pub fn cookies(headers: &HeaderMap) -> impl Iterator<Item = (&str, &str)> {
     let pairs = headers.get_all(COOKIE).into_iter().flat_map(|value| value.as_bytes().split(|byte| *byte == b';'));
-    pairs.filter_map(|pair| str::from_utf8(pair).ok()?.trim().split_once('='))
+    pairs.filter_map(|pair| str::from_utf8(pair).ok()?.trim_ascii().split_once('='))
 }
 
 #[cfg(test)]

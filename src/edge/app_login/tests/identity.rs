@@ -152,6 +152,19 @@ async fn application_neither_sees_nor_sets_our_cookies() {
     assert_eq!(headers.get_all("set-cookie").iter().collect::<Vec<_>>(), ["a=1; Path=/", "next=/quorumscale_x"]);
 }
 
+#[tokio::test]
+async fn cookie_with_a_unicode_space_before_its_name_is_ignored() {
+    let mut world = World::new();
+    world.grant(&["ann@", "bob@"], &["group:staff"]);
+    let own = world.sign_in("wiki", world.ann).await;
+    let planted = world.sign_in("wiki", world.bob).await;
+    for space in ['\u{85}', '\u{a0}', '\u{2000}', '\u{3000}'] {
+        assert_eq!(world.get("wiki", &format!("{space}{planted}")).await.status(), 401, "{space:?}");
+        let reply = world.get("wiki", &format!("{space}{planted}; {own}")).await;
+        assert_eq!(reply.forwarded()["remote-user"], "ann", "{space:?}");
+    }
+}
+
 /// Returns the name under which a user arrives, which must be the same in the header and the token.
 async fn arrives_as(world: &mut World, user: UserId) -> String {
     let cookie = world.sign_in("wiki", user).await;

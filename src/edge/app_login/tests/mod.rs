@@ -154,7 +154,7 @@ impl World {
     async fn send(&mut self, app: &str, line: &str, headers: &[(&str, &str)]) -> Reply {
         let (method, uri) = line.split_once(' ').unwrap();
         let request = Request::builder().method(method).uri(uri);
-        let request = headers.iter().fold(request, |request, (name, value)| request.header(*name, *value));
+        let request = headers.iter().fold(request, |request, (name, value)| request.header(*name, value.as_bytes()));
         let (mut request, ()) = request.body(()).unwrap().into_parts();
         let (state, app, now) = (self.stale.clone().unwrap_or_else(|| self.cluster.view()), self.app(app), self.now());
         let visit = Visit { state: &state, app: &app, client: [192, 0, 2, 1].into(), now, memo: &mut self.memo };
