@@ -2,7 +2,7 @@
 
 use crate::support::deployment::{Access, Deployment};
 use crate::support::lan::{TIMEOUT, host_of};
-use crate::support::{Cluster, Settings, Watchers, eventually, request};
+use crate::support::{Cluster, Polling, Settings, Watchers, eventually, request};
 use crate::webhooks::receiver::Receiver;
 use std::time::{Duration, Instant};
 
@@ -70,8 +70,12 @@ async fn follower_whose_syncs_hang_does_not_count() {
     cluster.failing_disk(victim).hang();
     cluster.create_user(leader, "alice");
     cluster.tolerates(leader, 0).await;
-    eventually("the follower fails its health check", TIMEOUT, || !cluster.passes_health_check(victim)).await;
-    assert_eq!(status_of(&cluster, victim, "/readyz").await, 503);
+    // The health check can fail earlier, as soon as its read times out.
+    let polling = Polling::within(HANDOVER_LIMIT);
+    while status_of(&cluster, victim, "/readyz").await != 503 {
+        assert!(polling.pause().await, "the follower is still ready");
+    }
+    assert!(!cluster.passes_health_check(victim));
     assert!(cluster.passes_health_check(leader), "two replicas still store writes");
 
     cluster.kill(other);
