@@ -51,9 +51,13 @@ impl Tailscaled {
 
     /// Like [`Tailscaled::start_in_namespace`], with a release that has an SSH server.
     pub async fn start_ssh_server(network: &Network, host: u64) -> Tailscaled {
-        let mut command = network.command(host);
-        command.arg(program("ssh/tailscaled"));
-        Self::spawn(command, NO_DEVICE).await
+        Self::start_ssh_server_through(network.command(host)).await
+    }
+
+    /// Like [`Tailscaled::start_through`], with a release that has an SSH server.
+    pub async fn start_ssh_server_through(mut runner: Command) -> Tailscaled {
+        runner.arg(program("ssh/tailscaled"));
+        Self::spawn(runner, NO_DEVICE).await
     }
 
     /// Starts the daemon through a command that runs its arguments, such as `nsenter`.

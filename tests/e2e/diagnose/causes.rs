@@ -40,7 +40,8 @@ async fn diagnosed_causes_match_real_connections() {
     }
     // The commands run on replica 1, which has to forward its requests to the clients.
     let laptop = net.join(20, 2, "laptop", "--user 1").await;
-    let server = net.join(21, 3, "server", "--tags tag:server").await;
+    let server = Tailscaled::start_ssh_server_through(net.lan.command(21)).await;
+    let server = net.log_in(server, 3, "server", "--tags tag:server", &[]);
     let desktop = net.join(23, 1, "desktop", "--user 2").await;
     let router = Tailscaled::start_with_device(net.lan.command(22)).await;
     let router = net.log_in(router, 3, "router", "--tags tag:server", &[]);
