@@ -42,6 +42,24 @@ const UNTESTED: &str = "--assume-fleet --cluster --days --dns-provider --dns-zon
     --restart --s3-addressing-style --s3-region --s3-use-role --single-use --skip-backup --timeout --watch \
     --without-policy --witness --yes-really-load";
 
+/// The flags whose effect depends on a real response, a secret or a file in a particular format.
+const OUT_OF_REACH: [(&str, &str); 14] = [
+    ("users offboard", "--transfer --to"),
+    ("apikeys create", "--secret-file"),
+    ("oauth-clients update", "--scope --tag --description"),
+    ("federated-identities update", "--issuer --subject --audience --claim --scope --tag --description"),
+    ("audit stream set-splunk", "--url --user --period-minutes --compression"),
+    ("audit stream set-s3", "--bucket --prefix --region --endpoint --access-key-id --period-minutes --compression"),
+    ("nodes add-wireguard", "--file --provider --port"),
+    ("diagnose", "--exit-code"),
+    ("apps create", "--wait"),
+    ("apps update", "--wait"),
+    ("policy check", "--access"),
+    ("settings set", "--file"),
+    ("apply", "--check"),
+    ("tailnets usage", "--since --until"),
+];
+
 /// The values that are tried for every flag. `FILE` and `OTHER` stand for two files.
 const VALUES: &str = "1 2 1h 2h tag:a tag:b 192.0.2.0/24 198.51.100.0/24 192.0.2.1 192.0.2.2 2031-01-01T00:00:00Z \
     2032-01-01T00:00:00Z FILE OTHER a=1 a=2 member auditor online disabled exit-node login https http tcp udp 1.102.0";
@@ -140,7 +158,10 @@ fn every_flag_changes_a_request_or_the_output() {
     }
     let (mut checked, mut idle) = (0, Vec::new());
     for (path, command) in leaves(&(CATALOG.declare)(), "").iter().filter(|(path, _)| !is_local(path)) {
-        for flag in flags(command) {
+        let skipped = OUT_OF_REACH.iter().find(|(name, _)| *name == path.as_str()).map_or("", |(_, flags)| *flags);
+        // Headscale's flags for bypassing the server only print a warning.
+        let is_skipped = |flag: &str| flag.starts_with("--bypass-") || skipped.split(' ').any(|it| it == flag);
+        for flag in flags(command).filter(|flag| !is_skipped(&spellings(flag)[0])) {
             checked += 1;
             if !has_effect(path, command, flag, directory.path()) {
                 idle.push(format!("{path} {}", spellings(flag)[0]));
