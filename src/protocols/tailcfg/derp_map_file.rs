@@ -129,7 +129,7 @@ pub fn yaml(text: &str) -> Result<ParsedMap, ParseError> {
     }
 }
 
-/// Validates a map in YAML. Unlike [`yaml`], it tolerates no mistakes.
+/// Validates a map in YAML. Unlike [`yaml()`], it tolerates no mistakes.
 pub fn check_map(text: &str) -> Result<(), ParseError> {
     let map = yaml(text)?;
     match map.mistakes.into_iter().next() {
