@@ -1,4 +1,4 @@
-# The device mode of tools/bench, which measures what an idle stock client pays for its control server and its relay. One
+# The device mode of tools/bench, which measures an idle stock client's traffic to its control server and its relay. One
 # server, three replicas and Headscale run at the same time, each with one client in a network namespace of its own.
 # shellcheck shell=bash disable=SC2034,SC2154
 

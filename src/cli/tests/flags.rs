@@ -64,7 +64,7 @@ const OUT_OF_REACH: [(&str, &str); 14] = [
 const VALUES: &str = "1 2 1h 2h tag:a tag:b 192.0.2.0/24 198.51.100.0/24 192.0.2.1 192.0.2.2 2031-01-01T00:00:00Z \
     2032-01-01T00:00:00Z FILE OTHER a=1 a=2 member auditor online disabled exit-node login https http tcp udp 1.102.0";
 
-/// What a command line did, if it was accepted: its requests and its output.
+/// The requests and the output of a command line, or `None` if it was rejected.
 type Outcome = Option<(Vec<String>, String)>;
 
 fn leaves(command: &Command, path: &str) -> Vec<(String, Command)> {
@@ -112,7 +112,7 @@ fn run(fake: &Fake, words: &[String]) -> Outcome {
     (output.code == 0 || !requests.is_empty()).then_some((requests, shown))
 }
 
-/// Returns the command's examples, and a line with only what it requires.
+/// Returns the command's examples, and a command line with only the required arguments.
 fn lines(path: &str, command: &Command) -> Vec<Vec<String>> {
     let required = command.get_arguments().filter(|arg| arg.is_required_set());
     let required: String = required.map(|arg| format!(" {} 1", spellings(arg).first().map_or("", |it| it))).collect();

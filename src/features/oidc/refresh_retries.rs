@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// How often the leader looks for users who are due, and the delay after a first failure.
+/// How often the leader checks for due refreshes, and the delay after a first failure.
 const POLL_INTERVAL: Duration = Duration::from_secs(60);
 const MAX_DELAY: Duration = Duration::from_secs(15 * 60);
 

@@ -89,7 +89,7 @@ pub async fn local_addresses(name: &str) -> Option<Vec<IpAddr>> {
     (!found.is_empty() || is_denied(name).await).then_some(found)
 }
 
-/// Returns true if a resolver confirms that a name has no address. The C library's errors don't tell that from an outage.
+/// Returns true if a resolver confirms that a name has no address. The C library reports an outage the same way.
 pub async fn is_denied(name: &str) -> bool {
     let Some(name) = lookup::absolute(name) else { return true };
     let response = lookup::first(&lookup::system_resolvers(), &name, RecordType::A, &lookup::is_conclusive).await;

@@ -75,7 +75,7 @@ fn has_server_lock(path: &Path) -> bool {
     File::open(beside(path, ".lock")).is_ok_and(|file| matches!(file.try_lock_shared(), Err(TryLockError::WouldBlock)))
 }
 
-/// Recognizes earlier releases, which take the same lock as any reader, by the name of the process.
+/// Recognizes Headscale by its process name, because its older releases take the same lock as any reader.
 fn is_open_in_headscale(database: File) -> bool {
     let inode = database.metadata().map_or(0, |file| file.ino());
     let mut holders = lock_holders(&std::fs::read_to_string("/proc/locks").unwrap_or_default(), inode);

@@ -1,4 +1,4 @@
-// What a person or a group can reach.
+// Shows the access of a person or a group.
 
 import { writeButton } from "../../ui/buttons.js";
 import { section } from "../../ui/layout.js";
