@@ -58,7 +58,7 @@ INVALID = [
     ({"previousSecret": "quorumscale"}, "is also the current Secret"),
     ({"podLabels": {"app.kubernetes.io/name": "other"}}, "podLabels can't set"),
     ({"config": {"oidc": {"client_id": 123456789012345678901}}}, "config.oidc.client_id as the number"),
-    ({"config": {"oidc": {"allowed_groups": ["dev", 1.10]}}}, "config.oidc.allowed_groups[1] as the number"),
+    ({"config": {"oidc": {"allowed_groups": ["dev", 1.10]}}}, r"config.oidc.allowed_groups\[1\] as the number"),
     ({"config": {"cluster": {"id": 2}}}, "config.cluster.id is managed by the chart"),
     ({"config": {"derp.server.enabled": False}}, "config.derp.server.enabled is managed by the chart"),
 ]
