@@ -1,6 +1,7 @@
 //! A visitor's TCP connection, which the HTTP server owns at first, and a WebSocket after an upgrade.
 
 use bytes::Bytes;
+use quorumscale_util::work::Debt;
 use std::io::{self, IoSlice};
 use std::pin::Pin;
 use std::sync::Arc;
@@ -9,7 +10,6 @@ use std::task::{Context, Poll, ready};
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
-use tokio::task::coop;
 use tokio_util::sync::DropGuard;
 
 /// The number of checks during the idle timeout. They replace reading the clock for each transfer.
@@ -21,9 +21,8 @@ pub struct VisitorStream {
     /// The bytes that the ingress has read to find the server name.
     unread: Bytes,
     stream: TcpStream,
-    /// The units of the task's budget to spend before the next read. tokio charges one for each read, which would let a
-    /// visitor keep the thread for tens of thousands of tiny TLS records.
-    debt: usize,
+    /// Keeps a visitor from holding the thread for tens of thousands of tiny TLS records.
+    debt: Debt,
     activity: Activity,
     _on_close: DropGuard,
 }
@@ -34,7 +33,7 @@ pub struct Activity(Arc<AtomicBool>);
 
 impl VisitorStream {
     pub fn new(stream: TcpStream, unread: Bytes, activity: Activity, on_close: DropGuard) -> Self {
-        Self { unread, stream, debt: 0, activity, _on_close: on_close }
+        Self { unread, stream, debt: Debt::default(), activity, _on_close: on_close }
     }
 }
 
@@ -60,13 +59,10 @@ impl AsyncRead for VisitorStream {
     fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         let this = self.get_mut();
         if this.unread.is_empty() {
-            while this.debt > 0 {
-                ready!(coop::poll_proceed(cx)).made_progress();
-                this.debt -= 1;
-            }
+            ready!(this.debt.poll_repay(cx));
             let start = buffer.filled().len();
             let result = Pin::new(&mut this.stream).poll_read(cx, buffer);
-            this.debt = (buffer.filled().len() - start) / BYTES_PER_UNIT;
+            this.debt.add((buffer.filled().len() - start) / BYTES_PER_UNIT);
             return this.activity.record(result);
         }
         let count = this.unread.len().min(buffer.remaining());

@@ -10,11 +10,11 @@ use super::frame::{self, Frame};
 use super::hpack::{self, Decoder};
 use super::protocol::PREFACE;
 use bytes::{Buf, Bytes};
+use quorumscale_util::work::Debt;
 use std::io::{self, IoSlice};
 use std::pin::Pin;
 use std::task::{Context, Poll};
 use tokio::io::{AsyncBufRead, AsyncRead, AsyncWrite, ReadBuf};
-use tokio::task::coop;
 
 /// Bounds a header block that consists of empty frames.
 const MAX_FRAMES: usize = 16;
@@ -41,9 +41,8 @@ struct Rewriter {
     oversized: usize,
     /// The highest stream that has had a head. Another block on such a stream contains trailers.
     last_stream: u32,
-    /// The units of the task's budget to spend before more input is taken. tokio only counts reads from the socket, but
-    /// one of those can have hundreds of frames, and each can expand to a whole head.
-    debt: usize,
+    /// One read from the socket can have hundreds of frames, and each can expand to a whole head.
+    debt: Debt,
 }
 
 /// A header block that is not complete yet.
@@ -57,10 +56,10 @@ struct Block {
 impl<S> LiteralHeaders<S> {
     /// `max_head` is the server's limit on the size of a header list.
     pub fn new(stream: S, max_head: usize) -> Self {
-        let (decoder, input, block, output) = Default::default();
+        let (decoder, input, block, output, debt) = Default::default();
         let unchanged = PREFACE.len();
         let rewriter =
-            Rewriter { max_head, decoder, unchanged, input, block, output, oversized: 0, last_stream: 0, debt: 0 };
+            Rewriter { max_head, decoder, unchanged, input, block, output, oversized: 0, last_stream: 0, debt };
         Self { stream, rewriter }
     }
 }
@@ -115,7 +114,7 @@ impl Rewriter {
                 size += name.len() + value.len() + hpack::FIELD_OVERHEAD;
             }
         })?;
-        self.debt += size / BYTES_PER_UNIT;
+        self.debt.add(size / BYTES_PER_UNIT);
         self.oversized += usize::from(size > self.max_head);
         if self.oversized > MAX_OVERSIZED {
             return Err(ProtocolError::general("too many oversized requests"));
@@ -147,12 +146,8 @@ impl<S: AsyncBufRead + Unpin> AsyncRead for LiteralHeaders<S> {
                 continue;
             }
             let has_read = buffer.filled().len() > start;
-            while rewriter.debt > 0 {
-                let Poll::Ready(unit) = coop::poll_proceed(cx) else {
-                    return if has_read { Poll::Ready(Ok(())) } else { Poll::Pending };
-                };
-                unit.made_progress();
-                rewriter.debt -= 1;
+            if rewriter.debt.poll_repay(cx).is_pending() {
+                return if has_read { Poll::Ready(Ok(())) } else { Poll::Pending };
             }
             let available = match Pin::new(&mut *stream).poll_fill_buf(cx) {
                 Poll::Ready(Ok(available)) if !available.is_empty() => available,
@@ -170,7 +165,7 @@ impl<S: AsyncBufRead + Unpin> AsyncRead for LiteralHeaders<S> {
                 rewriter.take(available).map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error.reason))?
             };
             Pin::new(&mut *stream).consume(count);
-            rewriter.debt += 1;
+            rewriter.debt.add(1);
         }
         Poll::Ready(Ok(()))
     }

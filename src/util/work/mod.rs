@@ -3,18 +3,21 @@
 //! | Module | Contents |
 //! |---|---|
 //! | `account` | what a tailnet has used |
+//! | `debt` | makes a task yield after a small amount of work |
 //! | `lane` | runs each hosted tailnet's tasks apart from the workers that serve everyone |
 //! | `priority` | makes a thread give way to all others |
 //! | `slow` | runs a computation that the caller cannot await |
 //! | [`steps`] | measures how long a task keeps its thread |
 
 mod account;
+mod debt;
 mod lane;
 mod priority;
 mod slow;
 pub mod steps;
 
 pub use account::{Account, Usage, count_refusal};
+pub use debt::Debt;
 pub use lane::inherit;
 pub(crate) use lane::inherit_boxed;
 pub use slow::{SlowLock, at_low_priority, blocking, long_work_ended};
