@@ -130,6 +130,15 @@ impl Keycloak {
     }
 }
 
+impl Drop for Keycloak {
+    /// The proxy accepts connections even if the server has exited, which would look like a fault in the replicas.
+    fn drop(&mut self) {
+        if std::thread::panicking() {
+            eprintln!("--- Keycloak (exit status: {:?})\n{}", self.process.exit_status(), self.process.output());
+        }
+    }
+}
+
 /// Returns the command that runs Keycloak. `bin/kc.sh` would run it as a child process, which signals do not reach.
 fn java(home: &Path) -> Command {
     let mut command = Command::new("java");
