@@ -15,6 +15,7 @@ use quorumscale_control::{Cork, Corked, ViaTls};
 use quorumscale_derp::PortSharing;
 use quorumscale_limits::{ConnectionPermit, accept_client};
 use quorumscale_util::boxed;
+use quorumscale_util::early_response::linger;
 use quorumscale_web::{ConnectionEnds, LocalIp};
 use std::io;
 use std::net::SocketAddr;
@@ -236,23 +237,24 @@ where
         request.extensions_mut().insert(cork.clone());
         router.clone().call(request.map(TimeoutBody::new))
     });
-    let connection = hyper::server::conn::http1::Builder::new()
+    let mut connection = hyper::server::conn::http1::Builder::new()
         .timer(TokioTimer::new())
         .header_read_timeout(HEAD_TIMEOUT)
         .max_header_size(MAX_HEAD)
         .serve_connection(TokioIo::new(stream), service)
         .with_upgrades();
-    tokio::pin!(connection);
     let result = tokio::select! {
-        result = connection.as_mut() => result,
+        result = &mut connection => result,
         () = stop.cancelled() => {
-            connection.as_mut().graceful_shutdown();
-            connection.await
+            Pin::new(&mut connection).graceful_shutdown();
+            (&mut connection).await
         }
     };
     if let Err(error) = result {
-        tracing::debug!(%error, "connection closed with an error");
+        return tracing::debug!(%error, "connection closed with an error");
     }
+    let Some(lingering) = connection.into_parts().map(|parts| Box::pin(linger(parts.io.into_inner()))) else { return };
+    stop.run_until_cancelled(lingering).await;
 }
 
 #[cfg(test)]
@@ -298,6 +300,19 @@ mod tests {
             assert!(request_root(&mut stream).await.is_some());
             assert_eq!(request_root(&mut stream).await.is_some(), stays_open, "{status}");
         }
+    }
+
+    #[tokio::test]
+    async fn refusal_reaches_a_client_that_sends_its_whole_body_first() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let mut stream = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+        let limiter = ListenerLimiter::new(Limits::default(), Arc::new(TrustedProxies::new(Vec::new())));
+        tokio::spawn(tcp(listener.into(), None, Router::new(), limiter, CancellationToken::new()));
+        stream.write_all(b"POST / HTTP/1.1\r\nhost: a\r\ncontent-length: 30000000\r\n\r\n").await.unwrap();
+        stream.write_all(&vec![0; 30_000_000]).await.unwrap();
+        let mut response = String::new();
+        stream.read_to_string(&mut response).await.unwrap();
+        assert!(response.starts_with("HTTP/1.1 404"), "{response}");
     }
 
     #[tokio::test]

@@ -10,6 +10,7 @@ pub mod certificate_verifier;
 pub mod clock;
 pub mod connect;
 pub mod duration;
+pub mod early_response;
 pub mod email;
 pub mod http_client;
 pub mod hujson;

@@ -12,7 +12,8 @@ use hyper_util::rt::TokioIo;
 use quorumscale_state::apps::{TargetProblem, TargetTls};
 use quorumscale_util::boxed;
 use quorumscale_util::certificate_verifier::CertificateVerifier;
-use quorumscale_util::http_client::Stream;
+use quorumscale_util::early_response::ReadFirst;
+use quorumscale_util::http_client::{Stream, explain};
 use quorumscale_util::tls::{self, TrustStore};
 use rustls::pki_types::ServerName;
 use std::io;
@@ -47,7 +48,10 @@ pub enum TargetError {
          match its certificate"
     )]
     Tls(io::Error),
-    #[error("the response is not valid HTTP ({0}): check the port, and turn on HTTPS if the target requires it")]
+    #[error(
+        "the response is not valid HTTP ({}): check the port, and turn on HTTPS if the target requires it",
+        explain(.0)
+    )]
     Http(hyper::Error),
     #[error("the target accepted the connection but did not respond in time: check the application's log")]
     NoResponse,
@@ -146,7 +150,8 @@ impl Backend {
         let mut builder = http1::Builder::new();
         // Some devices only recognize header names in their usual spelling.
         builder.title_case_headers(true).max_buf_size(BUFFER);
-        let (sender, connection) = builder.handshake(TokioIo::new(stream)).await.map_err(TargetError::Http)?;
+        let stream = TokioIo::new(ReadFirst::new(stream));
+        let (sender, connection) = builder.handshake(stream).await.map_err(TargetError::Http)?;
         // Each poll locks the token, so the connections don't share one.
         let task = boxed::spawn(self.retired.child_token().run_until_cancelled_owned(connection.with_upgrades()));
         Ok((sender, AbortOnDropHandle::new(task)))

@@ -12,9 +12,9 @@ use quorumscale_certificates::served_certificate;
 use quorumscale_limits::SourceNetwork;
 use quorumscale_state::UserId;
 use quorumscale_util::boxed::SpawnBoxed;
+use quorumscale_util::early_response::linger;
 use rustls::server::ResolvesServerCert;
 use std::net::IpAddr;
-use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::net::TcpStream;
@@ -124,18 +124,22 @@ async fn serve_http1(
     service: ConnectionService,
     drain: &CancellationToken,
 ) -> hyper::Result<()> {
-    let connection = http1::Builder::new()
+    let mut connection = http1::Builder::new()
         .timer(TokioTimer::new())
         .header_read_timeout(HEAD_TIMEOUT)
         .max_header_size(MAX_HEAD)
         .max_buf_size(BUFFER)
         .serve_connection(TokioIo::new(stream), service)
         .with_upgrades();
-    let mut connection = pin!(connection);
     tokio::select! {
-        output = connection.as_mut() => return output,
-        () = drain.cancelled() => {}
+        result = &mut connection => result?,
+        () = drain.cancelled() => {
+            std::pin::Pin::new(&mut connection).graceful_shutdown();
+            (&mut connection).await?;
+        }
     }
-    connection.as_mut().graceful_shutdown();
-    connection.await
+    if let Some(stream) = connection.into_parts().map(|parts| parts.io.into_inner()) {
+        linger(stream).await;
+    }
+    Ok(())
 }

@@ -1,6 +1,7 @@
 //! Sends HTTP/1 requests over a connection, for every client in the server and the CLI.
 
 use crate::boxed;
+use crate::early_response::ReadFirst;
 use bytes::Bytes;
 use http::{Request, Response};
 use hyper::body::{Body, Incoming};
@@ -25,7 +26,13 @@ pub async fn exchange<B>(
 where
     B: Body<Data = Bytes, Error: Error + Send + Sync> + Send + 'static,
 {
-    let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await?;
+    let (mut sender, connection) = http1::handshake(TokioIo::new(ReadFirst::new(stream))).await?;
     let guard = AbortOnDropHandle::new(boxed::spawn(connection.with_upgrades()));
     Ok((sender.send_request(request).await?, guard))
+}
+
+/// Describes an error by its cause. hyper's own text is only a category, such as "connection error".
+pub fn explain(error: &hyper::Error) -> String {
+    let cause = std::iter::successors(Some(error as &dyn Error), |&error| error.source()).last();
+    cause.unwrap_or(error).to_string()
 }

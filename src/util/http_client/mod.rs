@@ -15,7 +15,7 @@ use crate::tls::{self, TrustError, TrustStore};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use bytes::Bytes;
-pub use connection::{ConnectionGuard, Stream, exchange};
+pub use connection::{ConnectionGuard, Stream, exchange, explain};
 use futures::future::BoxFuture;
 use http::header::InvalidHeaderValue;
 use http::uri::{InvalidUri, PathAndQuery};
@@ -170,7 +170,7 @@ pub enum RequestError {
     ProxyCredentials(StatusCode),
     #[error("TLS: {}", crate::tls::explain(.0))]
     Tls(io::Error),
-    #[error("HTTP: {0}")]
+    #[error("HTTP: {}", explain(.0))]
     Http(hyper::Error),
     #[error("the server returned {0}")]
     Status(#[from] Refusal),
@@ -182,7 +182,7 @@ pub enum RequestError {
     /// The body exceeded the limit, or the connection failed before it was complete.
     #[error("reading the response (at most {limit} bytes): {error}")]
     Body { limit: usize, error: Box<dyn std::error::Error + Send + Sync> },
-    #[error("reading the response: {0}")]
+    #[error("reading the response: {}", explain(.0))]
     StreamedBody(hyper::Error),
     #[error("the request timed out after {} s", .0.as_secs())]
     Timeout(Duration),

@@ -171,3 +171,16 @@ async fn idle_connection_is_closed() {
     let received = rest(fixture.send(WEBSOCKET).await).await;
     assert!(received.starts_with("HTTP/1.1 101"), "{received}");
 }
+
+#[tokio::test]
+async fn early_response_survives_the_rest_of_the_upload() {
+    let (fixture, data) = (Fixture::new().await, "x".repeat(30_000_000));
+    let head = format!("POST /missing HTTP/1.1\nHost: {DOMAIN}\nContent-Length: {}\n\n", data.len());
+    let mut stream = fixture.send(&head).await;
+    write(&mut stream, &data).await;
+    assert!(rest(stream).await.starts_with("HTTP/1.1 404"));
+    let (mut client, data) = (fixture.http2().await, Bytes::from(data));
+    for _ in 0..20 {
+        assert_eq!(client.send("POST", "/missing", &[], data.clone()).await.status(), 404);
+    }
+}
