@@ -32,20 +32,20 @@ impl Resource {
 
     /// Returns true if the entry changed or mentions the resource, or if the user made the change.
     pub fn matches(&self, view: &State, record: &AuditRecord) -> bool {
+        if record.actor.as_ref().is_some_and(|actor| self.actors.contains(actor)) {
+            return true;
+        }
+        let is_in_text = self.is_mentioned(&record.subject)
+            || self.is_mentioned(&record.detail)
+            || self.is_in_batch(&record.subject);
+        if !is_in_text && !view.audit_facts_may_mention(record.id, &self.target) {
+            return false;
+        }
         let facts = view.audit_facts(record.id).unwrap_or_default();
-        let is_named = match &facts.values {
-            Some(values) => values.mentions(&self.target),
-            // Entries from 0.4.0 and earlier have only their text.
-            None => {
-                self.is_mentioned(&record.subject)
-                    || self.is_mentioned(&record.detail)
-                    || self.is_in_batch(&record.subject)
-            }
-        };
-        is_named
+        // Entries from 0.4.0 and earlier have only their text.
+        facts.values.map_or(is_in_text, |values| values.mentions(&self.target))
             || facts.resource.is_some_and(|it| it.target == self.target)
             || facts.changes.iter().any(|it| it.target == self.target)
-            || record.actor.as_ref().is_some_and(|actor| self.actors.contains(actor))
     }
 
     fn is_mentioned(&self, text: &str) -> bool {

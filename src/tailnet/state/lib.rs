@@ -13,7 +13,7 @@
 //! | `outcome`, `refusal`, `change` | a command's result, and the changes that subscribers receive |
 //! | `apply` | the transaction, deduplication, and the rules that follow every command |
 //! | `table`, `index` | one map per kind of record with one stored row per record, and the derived indexes |
-//! | `view` | [`State`] itself, and its rows |
+//! | `view`, `load` | [`State`] itself, and its conversion to and from rows |
 //! | `audit` | the audit log, whose entries are derived from the written records |
 //! | [`tailnets`] | further tailnets on the cluster, each of which is a complete [`State`] |
 //! | [`previous_release`] | the one switch between the rules of the previous release and this one's |
@@ -43,6 +43,7 @@ mod id_token;
 mod import;
 mod index;
 pub mod joining;
+mod load;
 mod lock;
 mod log_stream;
 mod login;
@@ -115,6 +116,7 @@ pub use id_token::IdTokenKey;
 pub use import::{
     AdoptedKey, Import, Imported, LastNumbers, PackedImport, given_name_fault, label_of, user_name_fault,
 };
+pub use load::{LoadError, Loaded};
 pub use lock::{
     FormerLock, LOCK_CONSENT_LIFETIME, LockActivation, LockConsent, LockCredentials, LockEdit, LockRefusal,
     MAX_APPENDED_ENTRIES, MAX_STAGED_SIGNATURES, PendingGenesis,
@@ -170,7 +172,7 @@ pub use user::allow_lists::{self, AllowLists, ProviderLists};
 pub use user::confirmation::{self, Lapse};
 pub use user::provider::ProviderUser;
 pub use user::provider_registry::ProviderReport;
-pub use view::{Applied, LoadError, Row, State};
+pub use view::{Applied, Row, State};
 pub use webhook::apply::{MAX_WEBHOOK_BACKLOG, MAX_WEBHOOKS};
 pub use webhook::{
     Alert, AlertData, AlertKind, BrokenForwarding, ConditionGroup, MAX_CONDITIONS, QueuedEvent, Webhook,

@@ -1,7 +1,9 @@
 //! An incremental hash of all records, for comparing replicas. Each command hashes only the records that it writes.
 
 use crate::table;
+use blake2s_simd::many::{HashManyJob, hash_many};
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::sync::Arc;
 
 /// The record count and hash of each table. Cloning is cheap.
@@ -100,17 +102,62 @@ impl KindHash {
     }
 }
 
+/// Computes the [`StateHash`] of many records. BLAKE2s is several times faster on a batch of inputs, with SIMD.
+#[derive(Default)]
+pub(crate) struct BulkHasher {
+    hash: StateHash,
+    inputs: Vec<u8>,
+    /// The table number of each waiting record, and its position in `inputs`.
+    records: Vec<(u8, Range<usize>)>,
+}
+
+impl BulkHasher {
+    /// The size of a batch, which fits into the CPU's cache.
+    const BYTES: usize = 64 << 10;
+
+    pub fn add(&mut self, key: &[u8], value: &[u8]) {
+        let start = self.inputs.len();
+        write_input(key, value, |bytes| self.inputs.extend_from_slice(bytes));
+        self.records.push((number(key), start..self.inputs.len()));
+        if self.inputs.len() >= Self::BYTES {
+            self.hash_batch();
+        }
+    }
+
+    pub fn finish(mut self) -> StateHash {
+        self.hash_batch();
+        self.hash
+    }
+
+    fn hash_batch(&mut self) {
+        let (params, inputs) = (blake2s_simd::Params::new(), self.inputs.as_slice());
+        let mut jobs: Vec<_> =
+            self.records.iter().map(|(_, at)| HashManyJob::new(&params, &inputs[at.clone()])).collect();
+        hash_many(jobs.iter_mut());
+        for ((number, _), job) in self.records.iter().zip(jobs) {
+            self.hash.add_hashed(&[*number], KindHash::new(1, *job.to_hash().as_array()));
+        }
+        self.inputs.clear();
+        self.records.clear();
+    }
+}
+
 fn number(key: &[u8]) -> u8 {
     key.first().copied().unwrap_or(0)
 }
 
 fn hash(key: &[u8], value: &[u8]) -> [u64; 4] {
     let mut hash = blake2s_simd::State::new();
-    for part in [key, value] {
-        hash.update(&(part.len() as u64).to_be_bytes());
-        hash.update(part);
-    }
+    write_input(key, value, |bytes| _ = hash.update(bytes));
     words(hash.finalize().as_array())
+}
+
+/// Writes the bytes that a record's hash covers.
+fn write_input(key: &[u8], value: &[u8], mut write: impl FnMut(&[u8])) {
+    for part in [key, value] {
+        write(&(part.len() as u64).to_be_bytes());
+        write(part);
+    }
 }
 
 fn words(bytes: &[u8; 32]) -> [u64; 4] {
@@ -135,6 +182,17 @@ mod tests {
         assert_eq!(one.differences(&other).into_iter().collect::<Vec<_>>(), ["nodes"]);
         other.remove(&[7, 2], b"bob");
         assert_eq!(other, StateHash::default());
+    }
+
+    #[test]
+    fn bulk_hash_equals_incremental_hash() {
+        let (mut bulk, mut incremental) = (BulkHasher::default(), StateHash::default());
+        for length in (0..1000).chain([2 * BulkHasher::BYTES, 1]) {
+            let (key, value) = ([(length % 3) as u8, 1], vec![length as u8; length]);
+            bulk.add(&key, &value);
+            incremental.add(&key, &value);
+        }
+        assert_eq!(bulk.finish(), incremental);
     }
 
     #[test]

@@ -68,15 +68,6 @@ impl Row {
     }
 }
 
-/// An error returned when this release cannot read a stored record.
-#[derive(Debug, thiserror::Error)]
-#[error("record {table} {key}: {reason}")]
-pub struct LoadError {
-    pub table: String,
-    pub key: String,
-    pub reason: String,
-}
-
 impl State {
     /// Applies the command at log position `index`, which must be higher than the last applied index.
     pub fn apply(&mut self, index: u64, proposal: &Proposal) -> Applied {
@@ -96,23 +87,6 @@ impl State {
     /// Returns the rows that turn an earlier state into this one.
     pub fn rows_since(&self, earlier: &Self) -> Vec<Row> {
         [self.tables.rows_since(&earlier.tables), self.hosted.rows_since(&earlier.hosted)].concat()
-    }
-
-    /// Rebuilds a state from the output of [`State::rows`].
-    pub fn load(rows: impl IntoIterator<Item = (Vec<u8>, Vec<u8>)>) -> Result<Self, LoadError> {
-        let (mut state, mut hosted) = (Self::default(), std::collections::BTreeMap::<_, Self>::new());
-        for (key, value) in rows {
-            match tailnets::Directory::split_key(&key) {
-                Some((id, key)) => table::load_row(hosted.entry(id).or_default(), key, &value)?,
-                None => table::load_row(&mut state, &key, &value)?,
-            }
-        }
-        for (id, tailnet) in hosted {
-            for row in state.hosted.load(id, tailnet) {
-                state.state_hash.add(&row.key, &row.value.unwrap_or_default());
-            }
-        }
-        Ok(state)
     }
 
     /// Returns the per-table hashes. Unlike [`State::hash`], this reads no records, because each command updates them

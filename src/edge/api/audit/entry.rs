@@ -144,9 +144,9 @@ fn mentioned(change: &AuditChange) -> Vec<AuditTarget> {
 
 /// Returns the current names of an entry's actor and resource. Each is empty unless it is an existing user or node.
 pub(super) fn current_names(view: &State, record: &AuditRecord) -> (String, String) {
-    let facts = view.audit_facts(record.id).unwrap_or_default();
-    let actor = acting_user(view, record, &facts.author).map(|user| user.name.clone());
-    let resource = facts.resource.and_then(|it| with_name(view, &it.target)).map(|(_, name)| name);
+    let (author, target) = view.audit_author_and_target(record.id);
+    let actor = acting_user(view, record, &author).map(|user| user.name.clone());
+    let resource = target.and_then(|target| with_name(view, &target)).map(|(_, name)| name);
     (actor.unwrap_or_default(), resource.unwrap_or_default())
 }
 

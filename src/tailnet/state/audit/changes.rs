@@ -8,6 +8,7 @@
 
 use super::detail::AuditDetail;
 use super::event::EventDetail;
+use super::stored_detail::StoredDetail;
 use crate::apply::{Cause, Transaction};
 use crate::table::{
     ApiKeys, AuditDetails, DnsRecords, DnsTable, FederatedIdentities, Nodes, OauthClients, PolicyTable,
@@ -46,14 +47,12 @@ pub(crate) fn store(
 ) {
     let author = txn.caller.author().unwrap_or_else(|| implied_author(origin, command));
     let changes = changes(txn, command);
-    txn.put::<AuditDetails>(
-        txn.index(),
-        AuditDetail { actor, author, expiry, resource, values, text, changes, unchanged },
-    );
+    let detail = AuditDetail { actor, author, expiry, resource, values, text, changes, unchanged };
+    txn.put::<AuditDetails>(txn.index(), StoredDetail::new(&detail));
     while let Some(oldest) = txn.indexes.audit_details.excess()
-        && let Some(shortened) = txn.tables.audit_details.get(&oldest).map(|detail| detail.shortened())
+        && let Some(detail) = txn.tables.audit_details.get(&oldest).and_then(|detail| detail.decode())
     {
-        txn.put::<AuditDetails>(oldest, shortened);
+        txn.put::<AuditDetails>(oldest, StoredDetail::new(&detail.shortened()));
     }
 }
 

@@ -1,9 +1,10 @@
 //! The parts of an audit entry that don't fit its record: its resource, the fields that changed, and truncated text.
 //! Every entry of format 11 or later has them.
 
+use super::stored_detail::StoredDetail;
 use crate::index::Indexes;
 use crate::ordered::{OrdMap, OrdSet};
-use crate::{Actor, ApiKeyId, AuditRecord, AuditValues, AuthKeyId, Expiry, NodeId, ServiceName, State, UserId, table};
+use crate::{Actor, ApiKeyId, AuditRecord, AuditValues, AuthKeyId, Expiry, NodeId, ServiceName, State, UserId};
 use quorumscale_util::redact;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -141,10 +142,6 @@ impl AuditDetail {
     pub fn shortened(&self) -> Self {
         Self { text: None, changes: Vec::new(), unchanged: None, ..self.clone() }
     }
-
-    fn can_be_shortened(&self) -> bool {
-        self.text.is_some() || !self.changes.is_empty() || self.unchanged.is_some()
-    }
 }
 
 /// Each actor's entries with details that can be shortened, and their size.
@@ -162,22 +159,20 @@ impl DetailIndex {
     }
 }
 
-pub(crate) fn reindex(ix: &mut Indexes, id: &u64, old: Option<&AuditDetail>, new: Option<&AuditDetail>) {
+pub(crate) fn reindex(ix: &mut Indexes, id: &u64, old: Option<&StoredDetail>, new: Option<&StoredDetail>) {
     let index = &mut ix.audit_details;
-    let [old, new] = [old, new].map(|detail| detail.filter(|detail| detail.can_be_shortened()));
-    let size = |detail| table::stored_value::<AuditDetail>(detail).len();
-    if let Some(old) = old
-        && let Some((bytes, mut ids)) = index.by_actor.remove(&old.actor)
+    let charge = |detail: &StoredDetail| detail.charged_actor().map(|actor| (actor, detail.bytes()));
+    if let Some((actor, size)) = old.and_then(charge)
+        && let Some((bytes, mut ids)) = index.by_actor.remove(&actor)
     {
-        let size = size(old);
         index.bytes -= size;
         if bytes > size {
             ids.remove(id);
-            index.by_actor.insert(old.actor.clone(), (bytes - size, ids));
+            index.by_actor.insert(actor, (bytes - size, ids));
         }
     }
-    if let Some(new) = new {
-        let (size, (bytes, ids)) = (size(new), index.by_actor.get_or_default(new.actor.clone()));
+    if let Some((actor, size)) = new.and_then(charge) {
+        let (bytes, ids) = index.by_actor.get_or_default(actor);
         ids.insert(*id);
         *bytes += size;
         index.bytes += size;
@@ -187,8 +182,9 @@ pub(crate) fn reindex(ix: &mut Indexes, id: &u64, old: Option<&AuditDetail>, new
 impl State {
     /// Returns an entry as readers get it: with its whole text, and without secrets.
     pub fn audit_entry<'r>(&self, record: &'r AuditRecord) -> Cow<'r, AuditRecord> {
-        let text = self.tables.audit_details.get(&record.id).and_then(|detail| detail.text.as_ref());
-        let (subject, detail) = text.map_or((&record.subject, &record.detail), |(subject, detail)| (subject, detail));
+        let text = self.tables.audit_details.get(&record.id).and_then(|detail| detail.text());
+        let (subject, detail) =
+            text.as_ref().map_or((&record.subject, &record.detail), |(subject, detail)| (subject, detail));
         match (redact::text(subject), redact::text(detail)) {
             (Cow::Borrowed(_), Cow::Borrowed(_)) if text.is_none() => Cow::Borrowed(record),
             (subject, detail) => {
@@ -199,15 +195,10 @@ impl State {
 
     /// Returns the typed form of an entry, or `None` if it was written before all replicas supported format 11.
     pub fn audit_facts(&self, id: u64) -> Option<AuditFacts> {
-        let detail = self.tables.audit_details.get(&id)?;
-        let mut facts = AuditFacts {
-            author: detail.author.clone(),
-            expiry: detail.expiry,
-            resource: detail.resource.clone(),
-            changes: self.audit_changes(id),
-            unchanged: detail.unchanged.clone(),
-            values: detail.values.clone(),
-        };
+        let AuditDetail { author, expiry, resource, values, changes, unchanged, .. } =
+            self.tables.audit_details.get(&id)?.decode()?;
+        let mut facts = AuditFacts { author, resource, changes, values, unchanged, expiry };
+        facts.changes.iter_mut().flat_map(|change| [&mut change.before, &mut change.after]).for_each(redact::json);
         facts.unchanged.iter_mut().for_each(redact::json);
         if let Some(name) = facts.resource.as_mut().and_then(|resource| resource.name.as_mut()) {
             *name = redact::text(name).into_owned();
@@ -222,8 +213,16 @@ impl State {
 
     /// Returns the changes of an entry, without secrets.
     pub fn audit_changes(&self, id: u64) -> Vec<AuditChange> {
-        let mut changes = self.tables.audit_details.get(&id).map(|detail| detail.changes.clone()).unwrap_or_default();
-        changes.iter_mut().flat_map(|change| [&mut change.before, &mut change.after]).for_each(redact::json);
-        changes
+        self.audit_facts(id).map(|facts| facts.changes).unwrap_or_default()
+    }
+
+    /// Returns the author and the resource of [`State::audit_facts`], and is fast enough for a search of all entries.
+    pub fn audit_author_and_target(&self, id: u64) -> (AuditAuthor, Option<AuditTarget>) {
+        self.tables.audit_details.get(&id).and_then(|detail| detail.author_and_target()).unwrap_or_default()
+    }
+
+    /// Returns false if [`State::audit_facts`] has no reference to the target, so that a search can skip the entry.
+    pub fn audit_facts_may_mention(&self, id: u64, target: &AuditTarget) -> bool {
+        self.tables.audit_details.get(&id).is_some_and(|detail| detail.may_mention(target))
     }
 }

@@ -148,10 +148,18 @@ macro_rules! tables {
         impl Tables {
             /// Returns all records, sorted by stored key.
             pub fn rows(&self) -> impl Iterator<Item = Row> + '_ {
-                // Chaining this many iterators would exceed the compiler's limit on the depth of a type.
-                let tables: Vec<Box<dyn Iterator<Item = Row> + Send + '_>> =
-                    vec![$(Box::new(self.$field.iter().map(|(key, record)| row::<$Table>(key, record))),)*];
-                tables.into_iter().flatten()
+                self.rows_by_table().into_iter().flatten()
+            }
+
+            /// Returns the records of the tables with these names.
+            pub fn rows_of(&self, kinds: &[&str]) -> Vec<Row> {
+                let tables = [$(stringify!($field),)*].into_iter().zip(self.rows_by_table());
+                tables.filter(|(kind, _)| kinds.contains(kind)).flat_map(|(_, rows)| rows).collect()
+            }
+
+            // Chaining this many iterators would exceed the compiler's limit on the depth of a type.
+            fn rows_by_table(&self) -> Vec<Box<dyn Iterator<Item = Row> + Send + '_>> {
+                vec![$(Box::new(self.$field.iter().map(|(key, record)| row::<$Table>(key, record))),)*]
             }
 
             /// Returns the rows that turn `earlier` into these tables.
@@ -178,17 +186,23 @@ macro_rules! tables {
             }
         }
 
-        /// Reads one stored record into `state`.
-        pub(super) fn load_row(state: &mut State, key: &[u8], value: &[u8]) -> Result<(), LoadError> {
+        /// Reads a new record into `state`, or deletes one if `value` is `None`. Doesn't update the state's hash. With
+        /// `encode`, returns this release's encoding of the record.
+        pub(super) fn load_row(
+            state: &mut State,
+            key: &[u8],
+            value: Option<&[u8]>,
+            encode: bool,
+        ) -> Result<Option<Vec<u8>>, LoadError> {
             let loaded = match key.first() {
-                $(Some($number) => load_into::<$Table>(state, key, value),)*
+                $(Some($number) => load_into::<$Table>(state, key, value, encode),)*
                 number => return Err(LoadError {
                     table: number.map_or("(none)".into(), u8::to_string),
                     key: hex::encode(key),
                     reason: "unknown table; the record was written by a newer release".into(),
                 }),
             };
-            loaded.map_err(|error| LoadError { table: kind(key).into(), key: hex::encode(key), reason: error.to_string() })
+            loaded.map_err(|error| LoadError::malformed(key, &error))
         }
     };
 }
@@ -275,7 +289,7 @@ tables! {
     92 ProviderTable providers: Single<(), provider_registry::ProviderRegistry>, index::none, write_set::none;
     93 RetiredTags retired_tags: ByKey<String, AuthKeyId>, index::none, write_set::none;
     94 FormerNames former_names: ByKey<String, former_names::FormerName>, former_names::reindex, write_set::none;
-    95 AuditDetails audit_details: ByKey<u64, audit::detail::AuditDetail>, audit::detail::reindex, write_set::none;
+    95 AuditDetails audit_details: ByKey<u64, audit::stored_detail::StoredDetail>, audit::detail::reindex, write_set::none;
     96 PublicAddresses public_addresses: ById<NodeId, std::net::IpAddr>, index::none, write_set::posture;
     97 ImpliedRoutes implied_routes: ById<NodeId, IpNet>, index::none, write_set::none;
     98 TrashItems trash: ByKey<(u64, u64), trash::TrashItem>, trash::reindex, write_set::none;
@@ -330,13 +344,20 @@ pub(crate) fn row<T: Table>(key: impl Borrow<T::Key>, record: &T::Record) -> Row
     Row { key: stored_key::<T>(key.borrow()), value: Some(stored_value(record)) }
 }
 
-fn load_into<T: Table>(state: &mut State, key: &[u8], value: &[u8]) -> serde_json::Result<()> {
+fn load_into<T: Table>(
+    state: &mut State,
+    key: &[u8],
+    value: Option<&[u8]>,
+    encode: bool,
+) -> serde_json::Result<Option<Vec<u8>>> {
     let row_key = T::Key::read(&key[1..]).ok_or_else(|| serde::de::Error::custom("malformed key"))?;
-    let record: Arc<T::Record> = Arc::new(serde_json::from_slice(value)?);
-    // Hash this release's encoding, because an older release may have encoded the record differently.
-    state.state_hash.add(key, &stored_value(&*record));
-    T::replace(state, row_key, None, Some(record));
-    Ok(())
+    let (old, new) = match value {
+        Some(value) => (None, Some(Arc::new(serde_json::from_slice::<T::Record>(value)?))),
+        None => (T::get(&state.tables, &row_key).cloned(), None),
+    };
+    let encoded = new.as_deref().filter(|_| encode).map(stored_value::<T::Record>);
+    T::replace(state, row_key, old.as_deref(), new);
+    Ok(encoded)
 }
 
 /// Encodes a record's key for storage.

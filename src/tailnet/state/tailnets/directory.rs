@@ -6,7 +6,7 @@ use super::Claim;
 use crate::apply::Write;
 use crate::ordered::{OrdMap, OrdSet};
 use crate::table::{Nodes, PolicyTable, RowKey, Table, Tables};
-use crate::{Node, NodeId, ReplicaId, Row, State, TailnetId, Time, table, tailnets};
+use crate::{LoadError, Node, NodeId, ReplicaId, Row, State, TailnetId, Time, table, tailnets};
 use quorumscale_tailcfg::{MachineKey, NodeKey};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -156,11 +156,27 @@ impl Directory {
         ids.into_iter().flat_map(of_tailnet).collect()
     }
 
-    /// Adds a tailnet that was read from storage, and returns its rows in this release's encoding.
-    pub fn load(&mut self, id: TailnetId, state: State) -> impl Iterator<Item = Row> + use<> {
+    /// Returns the records of the tables with these names.
+    pub fn rows_of(&self, kinds: &[&str]) -> Vec<Row> {
+        let mut rows = Vec::new();
+        for (id, hosted) in &self.tailnets {
+            rows.extend(hosted.state.tables.rows_of(kinds).into_iter().map(|row| prefixed(*id, row)));
+        }
+        rows
+    }
+
+    /// Adds a tailnet that was read from storage.
+    pub fn load(&mut self, id: TailnetId, state: State) {
         let writes: Vec<_> = state.tables.rows().map(Write::inserting).collect();
         self.replace(id, Some(state), &writes);
-        writes.into_iter().map(move |write| prefixed(id, Row { key: write.key, value: write.after }))
+    }
+
+    /// Adds or deletes one record of a tailnet, without a command.
+    pub fn load_write(&mut self, id: TailnetId, write: Write) -> Result<(), LoadError> {
+        let mut state = self.tailnets.get(&id).map(|hosted| State::clone(&hosted.state)).unwrap_or_default();
+        table::load_row(&mut state, &write.key, write.after.as_deref(), false)?;
+        self.replace(id, Some(state), &[write]);
+        Ok(())
     }
 }
 

@@ -20,6 +20,7 @@ mod key_logins;
 mod key_uses;
 mod keys;
 mod lifecycle;
+mod load;
 mod lock;
 mod log_stream;
 mod login;

@@ -1,0 +1,109 @@
+//! Keeps the details of audit entries as JSON. They are most of a large state and are rarely read, and decoding them
+//! would take most of a replica's startup time and several times the memory.
+
+use super::detail::AuditDetail;
+use crate::{Actor, AuditAuthor, AuditResource, AuditTarget};
+use serde::de::{DeserializeOwned, IgnoredAny};
+use serde::{Deserialize, Serialize};
+use serde_json::value::RawValue;
+
+/// An [`AuditDetail`] in its stored encoding, which has no whitespace.
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(transparent)]
+pub(crate) struct StoredDetail(Box<RawValue>);
+
+impl PartialEq for StoredDetail {
+    fn eq(&self, other: &Self) -> bool {
+        self.0.get() == other.0.get()
+    }
+}
+
+impl StoredDetail {
+    pub fn new(detail: &AuditDetail) -> Self {
+        Self(serde_json::value::to_raw_value(detail).expect("records should serialize to JSON"))
+    }
+
+    /// Returns the size of the stored value.
+    pub fn bytes(&self) -> usize {
+        self.0.get().len()
+    }
+
+    pub fn decode(&self) -> Option<AuditDetail> {
+        self.read()
+    }
+
+    /// Returns [`AuditDetail::text`], which few entries have.
+    pub fn text(&self) -> Option<(String, String)> {
+        if self.0.get().contains(r#""text":["#) { self.decode()?.text } else { None }
+    }
+
+    /// Returns false if the target doesn't occur anywhere in the details.
+    pub fn may_mention(&self, target: &AuditTarget) -> bool {
+        serde_json::to_string(target).ok().is_none_or(|target| self.0.get().contains(target.as_str()))
+    }
+
+    pub fn author_and_target(&self) -> Option<(AuditAuthor, Option<AuditTarget>)> {
+        #[derive(Deserialize)]
+        struct Parties {
+            author: AuditAuthor,
+            resource: Option<AuditResource>,
+        }
+        let Parties { author, resource } = self.read::<Parties>()?;
+        Some((author, resource.map(|resource| resource.target)))
+    }
+
+    /// Returns the actor whose share the details count against, unless [`AuditDetail::shortened`] would remove nothing.
+    pub fn charged_actor(&self) -> Option<Actor> {
+        #[derive(Deserialize)]
+        struct Outline {
+            actor: Actor,
+            text: Option<IgnoredAny>,
+            changes: Vec<IgnoredAny>,
+            unchanged: Option<IgnoredAny>,
+        }
+        let Outline { actor, text, changes, unchanged } = self.read::<Outline>()?;
+        (text.is_some() || !changes.is_empty() || unchanged.is_some()).then_some(actor)
+    }
+
+    fn read<T: DeserializeOwned>(&self) -> Option<T> {
+        serde_json::from_str(self.0.get()).ok()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{AuditChange, AuditValues, NodeId, Time, table};
+    use serde_json::json;
+
+    #[test]
+    fn partial_reads_agree_with_the_decoded_details() {
+        let node = |id| AuditTarget::Node(NodeId(id));
+        let short = AuditDetail {
+            actor: Actor::Operator("carol".into()),
+            author: AuditAuthor::Socket,
+            expiry: None,
+            resource: Some(AuditResource { target: node(17), name: Some("web".into()) }),
+            values: Some(AuditValues::of("note", r#""text":["#).with("until", Time(5))),
+            text: None,
+            changes: Vec::new(),
+            unchanged: None,
+        };
+        let change =
+            AuditChange { target: node(17), field: "name".into(), before: json!(null), after: json!({ "text": [1] }) };
+        for detail in [
+            short.clone(),
+            AuditDetail { text: Some(("subject".into(), "detail".into())), ..short.clone() },
+            AuditDetail { changes: vec![change], ..short.clone() },
+            AuditDetail { unchanged: Some(json!([])), ..short.clone() },
+        ] {
+            let stored = StoredDetail::new(&detail);
+            assert_eq!(table::stored_value(&stored), table::stored_value(&detail));
+            assert_eq!(stored.decode().as_ref(), Some(&detail));
+            assert_eq!(stored.text(), detail.text);
+            assert_eq!(stored.author_and_target(), Some((AuditAuthor::Socket, Some(node(17)))));
+            assert_eq!(stored.charged_actor().as_ref(), (detail != detail.shortened()).then_some(&detail.actor));
+            assert_eq!([1, 17].map(|id| stored.may_mention(&node(id))), [false, true]);
+        }
+    }
+}

@@ -1,0 +1,117 @@
+//! Builds a state from stored records, without commands.
+
+use crate::apply::Write;
+use crate::audit::detail::AuditDetail;
+use crate::state_hash::BulkHasher;
+use crate::table::{self, AuditDetails, AuditTable, Table};
+use crate::tailnets::Directory;
+use crate::{PREVIOUS_FORMAT, Row, State, StateHash, TailnetId};
+use std::collections::BTreeMap;
+
+/// An error returned when this release cannot read a stored record.
+#[derive(Debug, thiserror::Error)]
+#[error("record {table} {key}: {reason}")]
+pub struct LoadError {
+    pub table: String,
+    pub key: String,
+    pub reason: String,
+}
+
+impl LoadError {
+    pub(crate) fn malformed(key: &[u8], error: &serde_json::Error) -> Self {
+        Self { table: table::kind(key).into(), key: hex::encode(key), reason: error.to_string() }
+    }
+}
+
+/// The result of [`State::load_stored`].
+pub struct Loaded {
+    pub state: State,
+    /// The hash of the records as they were read. It differs from the state's if a record was in another encoding.
+    pub stored_hash: StateHash,
+}
+
+impl State {
+    /// Rebuilds a state from the output of [`State::rows`], and validates every record.
+    pub fn load(rows: impl IntoIterator<Item = (Vec<u8>, Vec<u8>)>) -> Result<Self, LoadError> {
+        load(&mut rows.into_iter(), false).map(|loaded| loaded.state)
+    }
+
+    /// Rebuilds a state from a replica's store, a snapshot or a backup. The caller must verify their hash, because the
+    /// audit log is accepted in the encoding that it has.
+    pub fn load_stored(rows: &mut dyn Iterator<Item = (Vec<u8>, Vec<u8>)>) -> Result<Loaded, LoadError> {
+        load(rows, true)
+    }
+
+    /// Returns the records of the tables with these names, in all tailnets.
+    pub fn rows_of(&self, kinds: &[&str]) -> Vec<Row> {
+        [self.tables.rows_of(kinds), self.hosted.rows_of(kinds)].concat()
+    }
+
+    /// Replaces [`State::rows_of`] these tables with `rows`, which must belong to them and be in this release's encoding.
+    /// No other replica may have this state, because it would then differ.
+    pub fn replace_tables(&mut self, kinds: &[&str], rows: Vec<Row>) -> Result<(), LoadError> {
+        let deletions =
+            self.rows_of(kinds).into_iter().map(|row| Write { key: row.key, before: row.value, after: None });
+        let writes: Vec<Write> = deletions.chain(rows.into_iter().map(Write::inserting)).collect();
+        for write in writes {
+            if let Some(before) = &write.before {
+                self.state_hash.remove(&write.key, before);
+            }
+            if let Some(after) = &write.after {
+                self.state_hash.add(&write.key, after);
+            }
+            match Directory::split_key(&write.key).map(|(id, key)| (id, key.to_vec())) {
+                Some((id, key)) => self.hosted.load_write(id, Write { key, ..write })?,
+                None => _ = table::load_row(self, &write.key, write.after.as_deref(), false)?,
+            }
+        }
+        Ok(())
+    }
+}
+
+fn load(rows: &mut dyn Iterator<Item = (Vec<u8>, Vec<u8>)>, is_from_replica: bool) -> Result<Loaded, LoadError> {
+    let (mut state, mut hosted) = (State::default(), BTreeMap::<TailnetId, State>::new());
+    let (mut hasher, mut corrections) = (BulkHasher::default(), StateHash::default());
+    for (stored_key, value) in rows {
+        // The previous release stores the same bytes as this one. The format is in the first record.
+        let is_audit_current = is_from_replica && state.command_format() >= PREVIOUS_FORMAT;
+        let (tailnet, key) = match Directory::split_key(&stored_key) {
+            Some((id, key)) => (hosted.entry(id).or_default(), key),
+            None => (&mut state, stored_key.as_slice()),
+        };
+        hasher.add(&stored_key, &value);
+        // The state's hash covers this release's encoding, because an older release may have used another.
+        if let Some(encoded) = load_record(tailnet, key, &value, is_audit_current)?.filter(|it| *it != value) {
+            corrections.remove(&stored_key, &value);
+            corrections.add(&stored_key, &encoded);
+        }
+    }
+    for (id, tailnet) in hosted {
+        state.hosted.load(id, tailnet);
+    }
+    let stored_hash = hasher.finish();
+    state.state_hash = stored_hash.clone();
+    for (number, correction) in corrections.kinds() {
+        state.state_hash.add_hashed(&[number], correction);
+    }
+    Ok(Loaded { state, stored_hash })
+}
+
+/// Adds a record to a tailnet. Returns this release's encoding of it, unless that is known to be `value`.
+fn load_record(
+    tailnet: &mut State,
+    key: &[u8],
+    value: &[u8],
+    is_audit_current: bool,
+) -> Result<Option<Vec<u8>>, LoadError> {
+    let is_in = |number: u8| key.first() == Some(&number);
+    if is_audit_current && (is_in(AuditTable::NUMBER) || is_in(AuditDetails::NUMBER)) {
+        table::load_row(tailnet, key, Some(value), false)
+    } else if is_in(AuditDetails::NUMBER) {
+        // The table itself accepts any JSON.
+        let detail: AuditDetail = serde_json::from_slice(value).map_err(|error| LoadError::malformed(key, &error))?;
+        table::load_row(tailnet, key, Some(table::stored_value(&detail).as_slice()), true)
+    } else {
+        table::load_row(tailnet, key, Some(value), true)
+    }
+}
