@@ -4,6 +4,7 @@ use super::chain::{Limit, Position};
 use super::segment::{self, Segment};
 use crate::backup::file::{self, Decoded};
 use crate::backup::{Backup, BackupError, EncryptionKey, archive};
+use crate::store::Loader;
 use quorumscale_state::{KindHash, StateHash};
 use std::collections::{BTreeMap, HashMap};
 use std::path::{Path, PathBuf};
@@ -87,7 +88,9 @@ impl Replay<Contents> {
         let (Position { index, time }, rows) = (self.position, Vec::from_iter(self.records.0));
         let manifest = archive::Manifest { index, time: time.to_string(), ..self.base.manifest };
         let contents = file::contents(&manifest, archive::totals(&rows), self.base.contents.size);
-        Backup::load(location, Decoded { manifest, contents }, rows)
+        let mut loader = Loader::default();
+        loader.extend(rows);
+        Backup::load(location, Decoded { manifest, contents }, loader)
     }
 }
 

@@ -6,7 +6,7 @@ use super::{BackupError, Contents, EncryptionKey};
 use crate::keys::Keyring;
 use crate::keys::new_identity::{NewIdentityError, renew};
 use crate::keys::secret::Secrets;
-use crate::store::{InitialContents, OfflineStore, discard_unused};
+use crate::store::{InitialContents, Loader, OfflineStore, discard_unused};
 use quorumscale_state::restoration::CopyStatus;
 use quorumscale_state::{ReplicaId, State, Time, restoration};
 use std::collections::BTreeSet;
@@ -41,21 +41,21 @@ pub struct Backup {
 impl Backup {
     /// Reads and verifies a file.
     pub fn read(path: &Path, key: &EncryptionKey) -> Result<Self, BackupError> {
-        let mut rows = Vec::new();
-        let decoded = file::read(path, key, |key, value| rows.push((key, value)))?;
+        let mut rows = Loader::default();
+        let decoded = file::read(path, key, |key, value| rows.extend([(key, value)]))?;
         Self::load(path.to_owned(), decoded, rows)
     }
 
     /// Reads and verifies a backup from a stream. `name` describes the stream in errors.
     pub fn read_from(input: &mut dyn io::Read, name: &str, key: &EncryptionKey) -> Result<Self, BackupError> {
-        let (name, mut rows) = (Path::new(name), Vec::new());
-        let decoded = file::decode(input, name, key, |key, value| rows.push((key, value)))?;
+        let (name, mut rows) = (Path::new(name), Loader::default());
+        let decoded = file::decode(input, name, key, |key, value| rows.extend([(key, value)]))?;
         Self::load(name.to_owned(), decoded, rows)
     }
 
-    pub(crate) fn load(path: PathBuf, decoded: Decoded, rows: Vec<(Vec<u8>, Vec<u8>)>) -> Result<Self, BackupError> {
+    pub(crate) fn load(path: PathBuf, decoded: Decoded, rows: Loader) -> Result<Self, BackupError> {
         let Decoded { manifest, contents } = decoded;
-        let mut state = State::load(rows).map_err(|error| BackupError::Unreadable {
+        let mut state = rows.finish().map(|loaded| loaded.state).map_err(|error| BackupError::Unreadable {
             path: path.clone(),
             reason: format!("{error}; it was saved by release {}", manifest.release),
         })?;

@@ -4,7 +4,22 @@
 use crate::keys::secret::Secret;
 use crate::keys::{Keyring, KeysError};
 use quorumscale_state::restoration::CopyStatus;
-use quorumscale_state::{Row, ServerKeys, State, Time, generation};
+use quorumscale_state::{ServerKeys, State, Time, generation};
+
+/// The tables that are about the old cluster and its members.
+const ABOUT_OLD_CLUSTER: [&str; 11] = [
+    "server_keys",
+    "replicas",
+    "invitations",
+    "file_settings",
+    "replica_access",
+    "pod_replicas",
+    "ingress_reports",
+    "withdrawals",
+    "copy_status",
+    "generation",
+    "upgrade",
+];
 
 /// Why the state can't be given a new cluster ID.
 #[derive(Debug, thiserror::Error)]
@@ -28,27 +43,13 @@ pub fn renew(
     let old = state.server_keys().ok_or_else(|| unreadable(&"it has no server keys"))?;
     let keys = ServerKeys { previous_cluster_ids: previous, ..keyring.renew(secret, old)? };
     let keys = serde_json::to_vec(&keys).map_err(|e| unreadable(&e))?;
-    // These records are about the old cluster and its members.
-    let about_members = [
-        "replicas",
-        "invitations",
-        "file_settings",
-        "replica_access",
-        "pod_replicas",
-        "ingress_reports",
-        "withdrawals",
-        "copy_status",
-        "generation",
-        "upgrade",
-    ];
-    let stays = |row: &Row| !about_members.contains(&Row::kind(&row.key));
-    let pending = generation::pending_row(state, Time::cluster_now());
-    let rows = state.rows().filter(stays).chain(status.row()).chain([pending]).map(|row| {
-        let value = match Row::kind(&row.key) {
-            "server_keys" => keys.clone(),
-            _ => row.value.unwrap_or_default(),
-        };
-        (row.key, value)
-    });
-    State::load(rows).map_err(|e| unreadable(&e))
+    let mut rows = state.rows_of(&["server_keys"]);
+    for row in &mut rows {
+        row.value = Some(keys.clone());
+    }
+    rows.extend(status.row());
+    rows.push(generation::pending_row(state, Time::cluster_now()));
+    let mut renewed = state.clone();
+    renewed.replace_tables(&ABOUT_OLD_CLUSTER, rows).map_err(|e| unreadable(&e))?;
+    Ok(renewed)
 }

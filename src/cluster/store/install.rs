@@ -10,9 +10,10 @@
 //! format is in [`snapshot`].
 
 use super::disk::{Batch, ColumnFamily, Disk};
+use super::loader::Loader;
 use super::record_check::RecordChecker;
 use super::snapshot::{self, SnapshotFile, Snapshots};
-use super::state_machine::{AppliedPosition, put_applied, state_of};
+use super::state_machine::{AppliedPosition, put_applied};
 use crate::blocking::blocking;
 use crate::feed::Feed;
 use crate::health::disk_space::size;
@@ -143,7 +144,7 @@ pub(super) fn replace_state(
     let adopted = snapshots.adopt(received)?;
     // A scrub must not compare the new records on disk with the old view.
     let result = record_checker.exclusively(|| {
-        let (state, applied) = write_records(disk, &adopted)?;
+        let (state, applied) = install_file(disk, &adopted)?;
         feed.replace(applied.index(), Arc::new(state.clone()), applied.removed.clone());
         io::Result::Ok((state, applied))
     })?;
@@ -156,16 +157,23 @@ pub(super) fn finish_interrupted(disk: &Disk, snapshots: &Snapshots) -> io::Resu
     let Some(name) = disk.get(ColumnFamily::StateMeta, INSTALLING)? else { return Ok(()) };
     let name = String::from_utf8(name).map_err(io::Error::other)?;
     tracing::info!("finishing the installation of snapshot {name}");
-    write_records(disk, &snapshots.named(&name)?).map(drop)
+    install_file(disk, &snapshots.named(&name)?).map(drop)
 }
 
 /// Replaces all records with a snapshot's contents. The snapshot is read completely and checked before anything is
-/// changed. If the installation is interrupted after that, the marker makes the next start repeat it.
-pub(super) fn write_records(disk: &Disk, file: &SnapshotFile) -> io::Result<(State, AppliedPosition)> {
-    let mut rows = snapshot::Rows::open(file)?;
-    let state = state_of(&mut rows).map_err(io::Error::other)?;
+/// changed.
+fn install_file(disk: &Disk, file: &SnapshotFile) -> io::Result<(State, AppliedPosition)> {
+    let (mut rows, mut loader) = (snapshot::Rows::open(file)?, Loader::default());
+    loader.extend(&mut rows);
+    let state = loader.finish().map_err(io::Error::other)?.state;
     let applied = rows.finish()?;
+    write_records(disk, file, &state)?;
+    Ok((state, applied))
+}
 
+/// Replaces all records with those of `state`, which is the content of `file`. If that is interrupted, the marker makes
+/// the next start install the file.
+pub(super) fn write_records(disk: &Disk, file: &SnapshotFile, state: &State) -> io::Result<()> {
     let mut batch = disk.batch();
     batch.put(ColumnFamily::StateMeta, INSTALLING, file_name(file.path())?.as_bytes());
     batch.write();
@@ -179,11 +187,11 @@ pub(super) fn write_records(disk: &Disk, file: &SnapshotFile) -> io::Result<(Sta
             std::mem::replace(&mut batch, disk.batch()).write();
         }
     }
-    put_applied(&mut batch, &applied, &state);
+    put_applied(&mut batch, file.applied(), state);
     batch.delete(ColumnFamily::StateMeta, INSTALLING);
     batch.write();
     disk.sync();
-    Ok((state, applied))
+    Ok(())
 }
 
 fn delete_all(disk: &Disk, batch: &mut Batch<'_>) -> io::Result<()> {

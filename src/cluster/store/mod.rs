@@ -15,6 +15,7 @@ mod history_record;
 mod identity;
 mod idle_trim;
 pub mod install;
+mod loader;
 mod log;
 mod log_cache;
 mod migrate;
@@ -41,6 +42,7 @@ pub use disk::{ColumnFamily, Pair};
 pub use identity::{StoredReplica, discard_data, discard_unused, last_committed};
 pub use idle_trim::IdleTrim;
 pub use install::SnapshotReceiver;
+pub use loader::Loader;
 pub use migrate::{OldLeader, check_entries};
 pub use offline::{InitialContents, OfflineStore, StoreContents};
 pub use quorumscale_cluster_types::REPLACE;
@@ -167,11 +169,16 @@ impl Store {
         if let Some(reason) = corruption_record::corruption(&disk).map_err(unread)? {
             return Err(StoreError::MarkedCorrupt { path: data_dir.to_owned(), reason });
         }
-        log::check(&disk).map_err(unread)?;
         let snapshots = Snapshots::open(&data_dir.join("snapshots")).map_err(unread)?;
         let recent = Arc::new(LogCache::default());
         let open = || StateMachine::open(disk.clone(), snapshots.clone(), recent.clone()).map_err(unread);
-        let (mut machine, mut feed) = open()?;
+        // The log and the snapshot can each take as long to read as the state.
+        let (mut machine, mut feed) = std::thread::scope(|scope| {
+            let checks = scope.spawn(|| log::check(&disk).and_then(|()| snapshots.find_current()));
+            let opened = open();
+            let checked = checks.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
+            checked.map_err(unread).and(opened)
+        })?;
         if purpose == Purpose::Raft && migrate::run(&disk, &snapshots, &machine, data_dir)? {
             (machine, feed) = open()?;
         }

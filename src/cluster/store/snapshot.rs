@@ -46,26 +46,30 @@ pub struct SnapshotFile {
 }
 
 impl Snapshots {
-    /// Finds the latest complete snapshot, and deletes temporary files.
+    /// Opens the directory, and deletes temporary files. No snapshot is current until [`Snapshots::find_current`].
     pub fn open(dir: &Path) -> io::Result<Self> {
         fs::create_dir_all(dir)?;
-        let snapshots = Self { dir: dir.into(), current: Arc::default() };
         for entry in fs::read_dir(dir)? {
             let path = entry?.path();
             if path.extension().is_some_and(|e| e == "tmp") {
                 fs::remove_file(path)?;
             }
         }
-        for path in snapshots.files()?.into_iter().rev() {
+        Ok(Self { dir: dir.into(), current: Arc::default() })
+    }
+
+    /// Makes the latest intact snapshot the current one.
+    pub fn find_current(&self) -> io::Result<()> {
+        for path in self.files()?.into_iter().rev() {
             match SnapshotFile::open(&path).and_then(|file| file.check().map(|()| file)) {
                 Ok(file) => {
-                    snapshots.set_current(file);
+                    self.set_current(file);
                     break;
                 }
                 Err(error) => tracing::warn!("ignoring snapshot {}: {error}", path.display()),
             }
         }
-        Ok(snapshots)
+        Ok(())
     }
 
     /// Returns the latest complete snapshot.

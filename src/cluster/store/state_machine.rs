@@ -1,6 +1,7 @@
 //! The state machine, which applies log commands, writes the records to disk, publishes views, and responds to callers.
 
 use super::disk::{Batch, ColumnFamily, Disk, DiskSnapshot};
+use super::loader::Loader;
 use super::log_cache::LogCache;
 use super::record_check::RecordChecker;
 use super::snapshot::{SnapshotFile, Snapshots};
@@ -17,7 +18,7 @@ use openraft::storage::{ApplyResponder, EntryResponder, RaftStateMachine, Snapsh
 use openraft::{EntryPayload, OptionalSend, RaftSnapshotBuilder};
 use prost::Message;
 use quorumscale_state::{
-    COMMAND_FORMAT, Change, Command, LoadError, PREVIOUS_FORMAT, Proposal, ReplicaId, Row, State, StateHash, TailnetId,
+    COMMAND_FORMAT, Change, Command, Loaded, PREVIOUS_FORMAT, Proposal, ReplicaId, Row, State, StateHash, TailnetId,
     Time,
 };
 use quorumscale_util::work::steps::{Kind, Step};
@@ -139,7 +140,7 @@ impl StateMachine {
 
     /// Replaces all records on disk. Raft must not be running.
     pub fn reset(&self, state: &State, applied: &AppliedPosition) -> io::Result<()> {
-        install::write_records(&self.disk, &self.snapshots.write(state, applied)?).map(drop)
+        install::write_records(&self.disk, &self.snapshots.write(state, applied)?, state)
     }
 
     /// Undoes the command at the end of `batch`, which has panicked, and waits for the decision to skip it.
@@ -478,34 +479,21 @@ fn stored_hash(record: &wire::Applied) -> io::Result<Option<StateHash>> {
 /// Reads the whole state from the disk, and checks its hash. This finds every byte that changed
 /// since the records were written, even if the record is still readable.
 fn load(disk: &Disk, written: Option<&StateHash>) -> io::Result<State> {
-    let mut failure = None;
-    let mut found = StateHash::default();
-    let rows = disk.scan(ColumnFamily::State, &[], None).map_while(|row| match row {
-        Ok((key, value)) => {
-            found.add(&key, &value);
-            Some((key.into_vec(), value.into_vec()))
-        }
-        Err(error) => {
-            failure = Some(error);
-            None
-        }
-    });
-    let state = state_of(rows);
-    if let Some(error) = failure {
-        return Err(error);
+    let mut loader = Loader::default();
+    for row in disk.scan(ColumnFamily::State, &[], None) {
+        let (key, value) = row?;
+        loader.extend([(key.into_vec(), value.into_vec())]);
     }
-    match (state, written) {
-        // An unreadable record also makes the hash mismatch, but the other error identifies the record.
-        (Ok(state), Some(written)) if found != *written => {
-            drop(state);
-            let kinds: Vec<_> = written.differences(&found).into_iter().collect();
-            Err(io::Error::other(format!(
-                "records of kind {} differ from those that this replica wrote: the data on disk is corrupt",
-                kinds.join(", ")
-            )))
-        }
-        (state, _) => state.map_err(io::Error::other),
+    // An unreadable record also makes the hash mismatch, but this error identifies the record.
+    let Loaded { state, stored_hash: found } = loader.finish().map_err(io::Error::other)?;
+    if let Some(written) = written.filter(|written| **written != found) {
+        let kinds: Vec<_> = written.differences(&found).into_iter().collect();
+        return Err(io::Error::other(format!(
+            "records of kind {} differ from those that this replica wrote: the data on disk is corrupt",
+            kinds.join(", ")
+        )));
     }
+    Ok(state)
 }
 
 /// Rewrites records that another release wrote in a different form, for example without a new
@@ -531,10 +519,4 @@ fn rewrite_older_forms(disk: &Disk, state: &State, applied: &AppliedPosition) ->
         disk.sync();
     }
     Ok(())
-}
-
-/// Loads the state from its rows. Without rows, the state is empty.
-pub(super) fn state_of(rows: impl Iterator<Item = (Vec<u8>, Vec<u8>)>) -> Result<State, LoadError> {
-    let mut rows = rows.peekable();
-    if rows.peek().is_none() { Ok(State::default()) } else { State::load(rows) }
 }

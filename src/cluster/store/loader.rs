@@ -1,0 +1,78 @@
+//! Builds a state on a thread of its own, while the caller reads, decompresses and verifies further records.
+
+use quorumscale_state::{LoadError, Loaded, State};
+use std::sync::mpsc::{self, SyncSender};
+use std::thread::{self, JoinHandle};
+
+/// The number of records that are passed to the thread together, so that it rarely has to wake up.
+const BATCH: usize = 512;
+/// The number of batches that may wait. With more, a fast reader would hold a second copy of the state.
+const BATCHES_AHEAD: usize = 4;
+
+type Record = (Vec<u8>, Vec<u8>);
+
+/// Receives the records of [`State::load_stored`] through [`Extend`].
+pub struct Loader {
+    batch: Vec<Record>,
+    sender: SyncSender<Vec<Record>>,
+    thread: JoinHandle<Result<Loaded, LoadError>>,
+}
+
+impl Default for Loader {
+    fn default() -> Self {
+        let (sender, batches) = mpsc::sync_channel::<Vec<Record>>(BATCHES_AHEAD);
+        let thread = thread::spawn(move || State::load_stored(&mut batches.into_iter().flatten()));
+        Self { batch: Vec::new(), sender, thread }
+    }
+}
+
+impl Extend<Record> for Loader {
+    fn extend<I: IntoIterator<Item = Record>>(&mut self, records: I) {
+        for record in records {
+            self.batch.push(record);
+            if self.batch.len() == BATCH {
+                self.send();
+            }
+        }
+    }
+}
+
+impl Loader {
+    /// Waits for the state.
+    pub fn finish(mut self) -> Result<Loaded, LoadError> {
+        self.send();
+        drop(self.sender);
+        self.thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+    }
+
+    fn send(&mut self) {
+        // The thread stops at the first unreadable record, and `finish` returns its error.
+        let _ = self.sender.send(std::mem::take(&mut self.batch));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn key_uses(count: usize) -> impl Iterator<Item = Record> {
+        (0..count as u64).map(|id| ([[68].as_slice(), id.to_be_bytes().as_slice()].concat(), b"1".to_vec()))
+    }
+
+    #[test]
+    fn loads_full_and_partial_batches() {
+        for count in [0, 1, BATCH, 2 * BATCHES_AHEAD * BATCH + 1] {
+            let mut loader = Loader::default();
+            loader.extend(key_uses(count));
+            assert_eq!(loader.finish().unwrap().state.rows().count(), count);
+        }
+    }
+
+    #[test]
+    fn unreadable_record_does_not_block_the_reader() {
+        let mut loader = Loader::default();
+        loader.extend([(vec![1], b"{".to_vec())]);
+        loader.extend(key_uses(2 * BATCHES_AHEAD * BATCH));
+        assert_eq!(loader.finish().err().unwrap().table, "clock");
+    }
+}
