@@ -48,6 +48,8 @@ pub async fn apply(
     if request.dry_run || response.repeated {
         return Ok(response);
     }
+    // Each is as large as the state that the write builds.
+    drop((content, after));
     response.notes.extend(write(&options.cluster, ctx, command).await?);
     response.applied = true;
     Ok(response)
@@ -61,6 +63,7 @@ pub async fn at_startup(cluster: &Cluster, request: ImportRequest) -> Result<Vec
     let command = command(cluster, true, &request, &content, AUTHOR.into())?;
     let (after, mut notes) = (dry_run_result(&cluster.view(), &command)?, Vec::new());
     content.policy.iter().try_for_each(|text| validate_policy(text, &after, &mut notes))?;
+    drop((content, after));
     notes.extend(write(cluster, Origin::new(AUTHOR, "the server").into(), command).await?);
     Ok(notes)
 }
