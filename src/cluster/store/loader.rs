@@ -1,4 +1,4 @@
-//! Builds a state on a thread of its own, while the caller reads, decompresses and verifies further records.
+//! Builds a state on a separate thread while the caller reads, decompresses and verifies further records.
 
 use quorumscale_state::{LoadError, Loaded, State};
 use std::sync::mpsc::{self, SyncSender};
