@@ -3,7 +3,7 @@
 use super::admission::{EvictionPermit, HandshakePermit};
 use super::client_ip::client_ip;
 use super::noise::NoiseStream;
-use super::reuse::{self, Redialer, Transport};
+use super::reuse::{self, ExpectedMap, Redialer, Transport};
 use super::{Shared, ViaFormerUrl};
 use axum::extract::ConnectInfo;
 use axum::response::Response;
@@ -37,6 +37,8 @@ static TIMEOUTS: Timeouts = Timeouts {
     reuse: Duration::from_secs(2),
     // Long enough for a slow device to send all the requests that waited for one dial.
     quiet: Duration::from_millis(250),
+    // Only a client that is overloaded, or was suspended right after it registered, takes more than a round trip.
+    next_request: Duration::from_secs(30),
 };
 
 /// The client of a connection. Added to each request as an extension.
@@ -105,6 +107,8 @@ struct MachineHandler {
     arrival: Arrival,
     /// The limit for a client that can redial.
     reuse: Reuse,
+    /// Set while the latest request is a registration.
+    expected_map: Option<ExpectedMap>,
     /// Set if the client's URL may be one that depends on port 443.
     redialer: Option<Box<Redialer>>,
     /// Whether the client opened this connection only for a redial test. `None` before the first request.
@@ -148,9 +152,10 @@ impl Handler for MachineHandler {
             (false, false) => Redial::Unsupported,
         };
         self.activity.describe(redial, *is_on_virtual_ip);
-        // A map request follows a registration immediately.
-        if !request.uri().path().ends_with("/machine/register") {
-            self.reuse = reuse::after_request(self.peer.version);
+        self.expected_map = request.uri().path().ends_with("/machine/register").then(ExpectedMap::default);
+        match &self.expected_map {
+            Some(expected) => _ = request.extensions_mut().insert(expected.clone()),
+            None => self.reuse = reuse::after_request(self.peer.version),
         }
         request.extensions_mut().insert(self.activity.clone());
         request_id::traced(self.shared.machine.handle(self.peer, request)).boxed()
@@ -176,7 +181,8 @@ impl Handler for MachineHandler {
             return Reuse::Unlimited;
         }
         self.activity.record_retirement();
-        self.reuse
+        let expects_map = self.reuse == Reuse::Brief && self.expected_map.as_ref().is_some_and(ExpectedMap::is_set);
+        if expects_map { Reuse::UntilNextRequest } else { self.reuse }
     }
 }
 
@@ -213,6 +219,7 @@ pub(super) fn spawn<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
         shared,
         arrival,
         reuse: Reuse::Brief,
+        expected_map: None,
         redialer: None,
         is_redial_test: None,
         peer,

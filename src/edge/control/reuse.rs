@@ -11,7 +11,7 @@ use http::{Extensions, HeaderMap, Request, header};
 use quorumscale_cluster::Cluster;
 use quorumscale_config::ServerUrl;
 use quorumscale_http2::Reuse;
-use quorumscale_tailcfg::{CapVer, MachineKey};
+use quorumscale_tailcfg::{CapVer, MachineKey, RegisterResponse};
 use std::collections::HashMap;
 use std::net::IpAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -103,6 +103,22 @@ impl Drop for Redialer {
 
 pub(super) fn is_go(headers: &HeaderMap) -> bool {
     headers.get(header::USER_AGENT).is_some_and(|agent| agent.as_bytes().starts_with(b"Go-http-client/"))
+}
+
+/// A request extension with which a registration reports that it has succeeded. A map request follows immediately, so
+/// retiring the connection in between would cost a handshake and protect nothing. After any other outcome, the client
+/// may stay idle or should try another replica.
+#[derive(Clone, Default)]
+pub(super) struct ExpectedMap(Arc<AtomicBool>);
+
+impl ExpectedMap {
+    pub fn record(&self, response: &RegisterResponse) {
+        self.0.store(response.machine_authorized && !response.node_key_expired, Ordering::Relaxed);
+    }
+
+    pub fn is_set(&self) -> bool {
+        self.0.load(Ordering::Relaxed)
+    }
 }
 
 /// Returns when to retire a connection that has carried a request. An old client fails a request that races with GOAWAY,

@@ -30,6 +30,8 @@ pub struct Timeouts {
     pub reuse: Duration,
     /// How long [`Reuse::UntilQuiet`](super::Reuse::UntilQuiet) waits for another request.
     pub quiet: Duration,
+    /// How long [`Reuse::UntilNextRequest`](super::Reuse::UntilNextRequest) waits for that request.
+    pub next_request: Duration,
 }
 
 /// Reading pauses while this much output is buffered, because incoming frames can generate more output.
@@ -49,7 +51,6 @@ pub struct Connection<T, H> {
     timeouts: &'static Timeouts,
     /// The event that the connection is waiting for, and its deadline.
     awaited: (Awaited, Instant),
-    reuse_deadline: Instant,
     /// When the deadline is extended, the timer is not reset until it fires.
     timer: Pin<Box<Sleep>>,
 }
@@ -75,7 +76,6 @@ impl<T: AsyncRead + AsyncWrite + Unpin, H: Handler> Connection<T, H> {
             needs_flush: false,
             timeouts,
             awaited: (Awaited::Preface, deadline),
-            reuse_deadline: Instant::now() + timeouts.reuse,
             timer: Box::pin(sleep_until(deadline)),
         }
     }
@@ -96,7 +96,7 @@ impl<T: AsyncRead + AsyncWrite + Unpin, H: Handler> Connection<T, H> {
                 received => received.is_ready(),
             };
             self.protocol.poll_streams(cx);
-            let retire_at = self.protocol.limit_reuse(self.reuse_deadline, self.timeouts.quiet);
+            let retire_at = self.protocol.limit_reuse(self.timeouts);
             self.ping_with_output();
             let may_write_more = self.protocol.output.len() >= SEND_BUFFER;
             let is_blocked = self.poll_send(cx)?.is_pending();

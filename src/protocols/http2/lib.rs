@@ -65,6 +65,9 @@ pub enum Reuse {
     Unlimited,
     /// After [`Timeouts::reuse`].
     Brief,
+    /// After [`Timeouts::next_request`], because another request is expected. When the handler moves on to another
+    /// limit, the connection counts as new.
+    UntilNextRequest,
     /// When every response has begun, but no later than with [`Reuse::Brief`].
     UntilAnswered,
     /// Like [`Reuse::UntilAnswered`], but only after [`Timeouts::quiet`] without another request.

@@ -6,7 +6,7 @@ use super::head::{self, BadHead, MAX_HEADERS};
 use super::hpack::Decoder;
 use super::stream::{PartialRequest, Phase, Stream};
 use super::stream_ids::{Inactive, StreamIds};
-use super::{Handler, Reuse};
+use super::{Handler, Reuse, Timeouts};
 use http::{Request, StatusCode};
 use std::task::Context;
 use std::time::Duration;
@@ -60,6 +60,10 @@ pub struct Protocol<H> {
     is_closing: bool,
     /// Whether the client has been told to start no more requests.
     is_retired: bool,
+    /// The start of the period for which the connection may be reused.
+    reusable_since: Instant,
+    /// Whether that period is one of [`Reuse::UntilNextRequest`].
+    expects_request: bool,
     /// Since when every request has had a response. Only tracked for [`Reuse::UntilQuiet`].
     quiet_since: Option<Instant>,
     /// Output that has not been written to the transport yet.
@@ -100,6 +104,8 @@ impl<H: Handler> Protocol<H> {
             received: 0,
             is_closing: false,
             is_retired: false,
+            reusable_since: Instant::now(),
+            expects_request: false,
             quiet_since: None,
             output: first.to_vec(),
         };
@@ -138,16 +144,23 @@ impl<H: Handler> Protocol<H> {
     }
 
     /// Retires the connection if the handler's [`Reuse`] has run out. Otherwise, returns when it will, if ever.
-    pub fn limit_reuse(&mut self, deadline: Instant, quiet: Duration) -> Option<Instant> {
+    pub fn limit_reuse(&mut self, timeouts: &Timeouts) -> Option<Instant> {
         if self.is_retired || self.is_closing || !self.has_preface() {
             return None;
         }
+        let reuse = self.handler.reuse();
+        let expects_request = reuse == Reuse::UntilNextRequest;
+        if std::mem::replace(&mut self.expects_request, expects_request) != expects_request {
+            self.reusable_since = Instant::now();
+        }
+        let deadline = self.reusable_since + timeouts.reuse;
         let is_answered = || self.streams.iter().all(|stream| matches!(stream.phase, Phase::Response { .. }));
-        let due = match self.handler.reuse() {
+        let due = match reuse {
             Reuse::Unlimited => return None,
+            Reuse::UntilNextRequest => self.reusable_since + timeouts.next_request,
             Reuse::UntilAnswered if is_answered() => Instant::now(),
             Reuse::UntilQuiet if is_answered() => {
-                deadline.min(*self.quiet_since.get_or_insert_with(Instant::now) + quiet)
+                deadline.min(*self.quiet_since.get_or_insert_with(Instant::now) + timeouts.quiet)
             }
             Reuse::UntilAnswered | Reuse::UntilQuiet | Reuse::Brief => deadline,
         };

@@ -4,6 +4,7 @@
 use super::ClientMachine;
 use super::operations::register::Registrar;
 use super::register_error::refusal;
+use crate::reuse::ExpectedMap;
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json, extract};
 use bytes::Bytes;
@@ -16,6 +17,7 @@ use std::sync::Arc;
 pub(super) async fn endpoint(
     extract::State(registrar): extract::State<Arc<Registrar>>,
     Extension(peer): Extension<ClientMachine>,
+    expected_map: Option<Extension<ExpectedMap>>,
     body: Bytes,
 ) -> Response {
     let request = match RegisterRequest::parse(&body) {
@@ -31,7 +33,12 @@ pub(super) async fn endpoint(
     };
     let version = request.version;
     match registrar.register(&peer, request).await {
-        Ok(response) => Json(response).into_response(),
+        Ok(response) => {
+            if let Some(Extension(expected_map)) = expected_map {
+                expected_map.record(&response);
+            }
+            Json(response).into_response()
+        }
         Err(error) => {
             tracing::info!(machine = ?peer.machine_key, ip = %peer.ip, error = %error, "rejected registration");
             error.into_response_for(version, &registrar.cluster.view().tailnet_flag())

@@ -38,6 +38,7 @@ const LONG_TIMEOUTS: Timeouts = Timeouts {
     drain: LONG,
     reuse: LONG,
     quiet: LONG,
+    next_request: LONG,
 };
 
 /// A test handler. `/echo` returns the request's headers and body, `/endless` streams forever, and `/never` hangs.
@@ -57,6 +58,9 @@ impl Handler for Echo {
     }
 
     fn handle(&mut self, request: Request<Bytes>) -> BoxFuture<'static, Response> {
+        if self.reuse == Some(Reuse::UntilNextRequest) {
+            self.reuse = Some(Reuse::Brief);
+        }
         let taken = self.taken.clone();
         match request.uri().path() {
             "/never" => std::future::pending::<Response>().inspect(move |_| drop(taken)).boxed(),
@@ -472,6 +476,24 @@ async fn retired_connection_lasts_as_long_as_its_requests() {
         }
         assert!((delay..delay + SHORT).contains(&started.elapsed()), "{reuse:?}");
         assert_eq!(timeout(LONG / 2, served).await.map(|result| result.unwrap().unwrap()).is_ok(), closes);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn connection_waits_a_limited_time_for_an_expected_request() {
+    const WAITING: Timeouts = Timeouts { reuse: SHORT, next_request: Duration::from_secs(1), ..LONG_TIMEOUTS };
+    let notice = bytes(GOAWAY, 0, 0, &[0x7f, 0xff, 0xff, 0xff, 0, 0, 0, 0]);
+    for (request, retired_after) in [(open(1, "/echo", END_STREAM), 6 * SHORT), (Vec::new(), WAITING.next_request)] {
+        let handler = Echo { reuse: Some(Reuse::UntilNextRequest), ..Echo::default() };
+        let (mut io, _served) = serve(&handler, &WAITING);
+        let (started, mut output) = (Instant::now(), Vec::new());
+        io.write_all(&client_preface()).await.unwrap();
+        tokio::time::sleep(5 * SHORT).await;
+        io.write_all(&request).await.unwrap();
+        while !output.ends_with(&notice) {
+            assert_ne!(io.read_buf(&mut output).await.unwrap(), 0);
+        }
+        assert!((retired_after..retired_after + SHORT).contains(&started.elapsed()), "{:?}", started.elapsed());
     }
 }
 
