@@ -13,8 +13,7 @@ prepare_workday() {
 
 # The load generator plays the nodes, benches/workday.py the administrators' tools, and this function restarts the replicas.
 measure_workday() {
-  local swarm_pid helper_pid replica started redial=(--workday-redial)
-  [ "${REDIAL:-1}" = 1 ] || redial=()
+  local swarm_pid helper_pid replica started
   helper_lifetime=$((duration + 3600))
   say "setting up a fleet of $nodes nodes with all features"
   fresh_cluster
@@ -25,7 +24,7 @@ measure_workday() {
 
   say "registering and connecting the nodes"
   timeout "$helper_lifetime" "$driver" debug swarm --servers "$servers" --nodes "$nodes" --concurrency 64 \
-    --auth-key "@$cluster/keys" --assume-fleet --until connect --wait 10m --keep -o json "${redial[@]}" \
+    --auth-key "@$cluster/keys" --assume-fleet --until connect --wait 10m --keep -o json \
     --workday "${duration}s" --workday-pace "${DAY}s" --workday-command "touch '$cluster/started'" >"$cluster/swarm.json" &
   swarm_pid=$!
   until [ -e "$cluster/started" ]; do

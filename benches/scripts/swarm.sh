@@ -43,6 +43,7 @@ connect.p50_ms               initial map latency (p50), ms
 connect.all_peers_s          all nodes have all peers, s
 connect.nodes_with_all_peers nodes that received all peers
 connect.server_cpu_s         CPU time for connecting, s
+connect.connections          new connections for the first maps
 connect.received_mib         maps received, MiB
 connect.server_rss_mib       memory of all servers, MiB
 connected_idle.cpu_percent_of_a_core_per_server idle CPU per server, %
@@ -54,6 +55,7 @@ fanout.p50_ms                fan-out (p50), ms
 fanout.p99_ms                fan-out (p99), ms
 fanout.missing               changes that timed out, counted per peer
 fanout.server_cpu_s          CPU time for fan-out, s
+fanout.connections           new connections for fan-out
 flap.p50_ms                  full map for one node (p50), ms
 policy.one_site_s            a policy change reaches one site, s
 policy.all_sites_s           a policy change reaches all nodes, s

@@ -32,6 +32,25 @@ async fn swarm_runs_over_https_with_a_trusted_certificate() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn swarm_dials_only_when_a_stock_client_would() {
+    for (replicas, redials) in [(1, 0), (3, 4)] {
+        let cluster = Cluster::start(replicas).await;
+        let key = cluster.cli(1, "preauthkeys create --tags tag:web --reusable");
+        // The pause between phases outlasts a connection on which no map request is expected. A node that only
+        // registers keeps further nodes from joining during the fan-out.
+        let line = format!(
+            "debug swarm -n 6 --connected 5 --rounds 2 --until fanout --settle 2500ms --keep --auth-key {key} --servers {}",
+            cluster.url(1)
+        );
+        let report = cluster.json(1, &line.split(' ').collect::<Vec<_>>());
+        assert_eq!(report["join"]["connections"], 6, "{report}");
+        assert_eq!(report["connect"]["connections"], 0, "{report}");
+        assert_eq!(report["fanout"]["connections"], redials, "{report}");
+        assert_eq!(report["fanout"]["deliveries"], 8, "{report}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn swarm_workday_survives_the_loss_of_a_replica() {
     let mut cluster = Cluster::start(3).await;
     let key = cluster.cli(1, "preauthkeys create --tags tag:web --reusable");

@@ -68,9 +68,9 @@ pub(super) struct Swarm {
     /// Make --workday the start of a day of this length, instead of compressing a whole day into it
     #[arg(long, value_name = "duration", requires = "workday")]
     workday_pace: Option<String>,
-    /// Send each update during --workday on a new connection, as stock clients do with a cluster
-    #[arg(long, requires = "workday")]
-    workday_redial: bool,
+    /// Has no effect, because nodes always dial as stock clients do
+    #[arg(long = "workday-redial", requires = "workday")]
+    _workday_redial: bool,
     /// Shell command to start together with --workday
     #[arg(long, value_name = "command", requires = "workday")]
     workday_command: Option<String>,
@@ -197,7 +197,7 @@ fn workday(args: &Swarm) -> Result<Option<WorkdayPlan>, Error> {
     if !(duration..=MAX_WORKDAY).contains(&pace) {
         return Err(Error::message(format!("--workday-pace {text}: must be between --workday and 7d")));
     }
-    Ok(Some(WorkdayPlan { duration, pace, redials: args.workday_redial, command: args.workday_command.clone() }))
+    Ok(Some(WorkdayPlan { duration, pace, command: args.workday_command.clone() }))
 }
 
 fn time(flag: &str, text: &str) -> Result<Duration, Error> {

@@ -228,7 +228,7 @@ mod tests {
     #[test]
     fn table_omits_skipped_phases_and_shows_errors() {
         let join = Join { per_s: 1234.4, failed: 1, latency: Quantiles::default() };
-        let join = Phase { wall_s: 1.0, server_cpu_s: Some(0.5), server_rss_mib: None, result: join };
+        let join = Phase { wall_s: 1.0, server_cpu_s: Some(0.5), result: join, ..Phase::default() };
         let complaints = vec!["a node could not register: no".into()];
         let report = Report { nodes: 10, join: Some(join), complaints, ..Report::default() };
         let text = table(&report, TableStyle { width: None, color: false });

@@ -7,10 +7,11 @@ use super::{VERSION, tls};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
+use h2::RecvStream;
+use h2::client::{Builder, ResponseFuture, SendRequest};
+use http::header::{CONTENT_LENGTH, USER_AGENT};
 use http_body_util::{BodyExt, Full, Limited};
-use hyper::body::Incoming;
-use hyper::client::conn::http2::{Builder, SendRequest};
-use hyper_util::rt::{TokioExecutor, TokioIo};
+use hyper_util::rt::TokioIo;
 use quorumscale_control::{InitiateError, Initiator};
 use quorumscale_tailcfg::{MachineKey, PrivateKey};
 use rustls::pki_types::ServerName;
@@ -31,6 +32,10 @@ const CONNECTION_WINDOW: u32 = 1 << 30;
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(30);
 /// The maximum size of the upgrade response headers and of the `/key` response.
 const MAX_HEAD: usize = 16 << 10;
+/// The maximum size of a response that is read at once.
+const MAX_RESPONSE: usize = 64 << 20;
+/// The user agent of the stock client. A cluster retires only the connections of clients that send it.
+pub(super) const STOCK_AGENT: &str = "Go-http-client/2.0";
 
 /// A server's address and public key.
 #[derive(Clone, Debug)]
@@ -181,7 +186,9 @@ pub(super) enum ConnectionError {
     #[error("{0}")]
     Noise(#[from] InitiateError),
     #[error("HTTP/2: {0}")]
-    Http(#[from] hyper::Error),
+    Http(#[from] h2::Error),
+    #[error("invalid request: {0}")]
+    Request(#[from] http::Error),
     #[error("{path} returned status {status}: {text}")]
     Refused { path: &'static str, status: u16, text: String },
     #[error("{path}: {reason}")]
@@ -190,19 +197,10 @@ pub(super) enum ConnectionError {
     Timeout,
 }
 
-/// Sends requests on a connection.
-pub(super) type Sender = SendRequest<Full<Bytes>>;
-
-/// An HTTP/2 connection inside Noise. Dropping this value closes the connection.
+/// An HTTP/2 connection inside Noise. It closes once this value and all of its responses have been dropped.
 pub(super) struct Connection {
-    sender: Sender,
-    task: tokio::task::AbortHandle,
-}
-
-impl Drop for Connection {
-    fn drop(&mut self) {
-        self.task.abort();
-    }
+    sender: SendRequest<Bytes>,
+    authority: String,
 }
 
 impl Connection {
@@ -240,37 +238,75 @@ impl Connection {
         expect_upgrade(&mut tcp).await?;
         let mut noise = initiator.connect(tcp).await?;
         noise.skip_early_payload().await?;
-        let (sender, connection) = Builder::new(TokioExecutor::new())
-            .initial_stream_window_size(STREAM_WINDOW)
-            .initial_connection_window_size(CONNECTION_WINDOW)
-            .handshake(TokioIo::new(noise))
-            .await?;
-        let task = tokio::spawn(async move { connection.await.unwrap_or_default() }).abort_handle();
-        Ok(Self { sender, task })
+        let mut builder = Builder::new();
+        builder.initial_window_size(STREAM_WINDOW).initial_connection_window_size(CONNECTION_WINDOW).enable_push(false);
+        let (sender, connection) = builder.handshake::<_, Bytes>(noise).await?;
+        // The requests report the connection's errors.
+        tokio::spawn(async move { connection.await.unwrap_or_default() });
+        Ok(Self { sender, authority: server.origin.authority.clone() })
     }
 
-    /// Returns a handle for sending requests, or `None` if the connection is closed.
-    pub fn sender(&self) -> Option<Sender> {
-        Some(self.sender.clone()).filter(|sender| !sender.is_closed())
+    /// Starts to post JSON to `path`. Fails without sending anything if the connection is closed or has received GOAWAY.
+    pub fn post(&self, agent: &str, path: &'static str, json: Bytes) -> Result<PendingResponse, ConnectionError> {
+        let request = http::Request::post(format!("https://{}{path}", self.authority));
+        let request = request.header(USER_AGENT, agent).header(CONTENT_LENGTH, json.len()).body(())?;
+        let (response, mut body) = self.sender.clone().send_request(request, false)?;
+        body.send_data(json, true)?;
+        Ok(PendingResponse { path, response })
     }
 }
 
-/// Posts JSON to `path` over the Noise connection, and returns the response body if the status is 200.
-pub(super) async fn post(
-    mut sender: Sender,
+/// The response to a request that has been sent.
+pub(super) struct PendingResponse {
     path: &'static str,
-    body: &serde_json::Value,
-) -> Result<Incoming, ConnectionError> {
-    let request = http::Request::post(format!("https://control{path}")).body(Full::new(body.to_string().into()));
-    let request = request.map_err(|e| ConnectionError::InvalidResponse { path, reason: e.to_string() })?;
-    let response = sender.send_request(request).await?;
-    match response.status().as_u16() {
-        200 => Ok(response.into_body()),
-        status => {
-            let body = Limited::new(response.into_body(), MAX_HEAD).collect().await;
-            let text = body.map(|body| String::from_utf8_lossy(&body.to_bytes()).trim().to_owned()).unwrap_or_default();
-            Err(ConnectionError::Refused { path, status, text })
+    response: ResponseFuture,
+}
+
+impl PendingResponse {
+    /// Waits for the response, and returns its body if the status is 200.
+    pub async fn body(self) -> Result<Body, ConnectionError> {
+        let (head, stream) = self.response.await?.into_parts();
+        let (path, body) = (self.path, Body { path: self.path, stream });
+        match head.status.as_u16() {
+            200 => Ok(body),
+            status => {
+                let text = body.read_up_to(MAX_HEAD).await.unwrap_or_default();
+                Err(ConnectionError::Refused { path, status, text: String::from_utf8_lossy(&text).trim().to_owned() })
+            }
         }
+    }
+
+    /// Like [`Self::body`], but reads the whole body.
+    pub async fn bytes(self) -> Result<Vec<u8>, ConnectionError> {
+        self.body().await?.read_up_to(MAX_RESPONSE).await
+    }
+}
+
+/// The body of a response. Dropping it before its end resets the stream.
+pub(super) struct Body {
+    path: &'static str,
+    stream: RecvStream,
+}
+
+impl Body {
+    /// Returns the next piece, or `None` at the end.
+    pub async fn chunk(&mut self) -> Result<Option<Bytes>, ConnectionError> {
+        let Some(chunk) = self.stream.data().await.transpose()? else { return Ok(None) };
+        // If the stream has been reset, the next call reports that.
+        let _ = self.stream.flow_control().release_capacity(chunk.len());
+        Ok(Some(chunk))
+    }
+
+    async fn read_up_to(mut self, limit: usize) -> Result<Vec<u8>, ConnectionError> {
+        let mut bytes = Vec::new();
+        while let Some(chunk) = self.chunk().await? {
+            bytes.extend_from_slice(&chunk);
+            if bytes.len() > limit {
+                let reason = format!("the response exceeds {limit} bytes");
+                return Err(ConnectionError::InvalidResponse { path: self.path, reason });
+            }
+        }
+        Ok(bytes)
     }
 }
 

@@ -1,20 +1,18 @@
 //! Reads the messages of a map stream (docs/contributing/protocol.md, "Framing").
 
-use super::connection::ConnectionError;
+use super::connection::{Body, ConnectionError};
 use super::decoder::{self, MAX_MESSAGE, Part};
 use bytes::{Buf, BytesMut};
-use http_body_util::BodyExt;
-use hyper::body::Incoming;
 use std::rc::Rc;
 
 /// Reads messages from the body of a response.
 pub(super) struct Frames {
-    body: Incoming,
+    body: Body,
     buffer: BytesMut,
 }
 
 impl Frames {
-    pub fn new(body: Incoming) -> Self {
+    pub fn new(body: Body) -> Self {
         Self { body, buffer: BytesMut::new() }
     }
 
@@ -45,9 +43,9 @@ impl Frames {
     /// Waits until the buffer holds at least this many bytes. Returns `false` if the stream ends first.
     async fn wait_for(&mut self, bytes: usize) -> Result<bool, ConnectionError> {
         while self.buffer.len() < bytes {
-            match self.body.frame().await {
+            match self.body.chunk().await? {
                 None => return Ok(false),
-                Some(frame) => self.buffer.extend_from_slice(&frame?.into_data().unwrap_or_default()),
+                Some(chunk) => self.buffer.extend_from_slice(&chunk),
             }
         }
         Ok(true)

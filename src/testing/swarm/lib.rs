@@ -120,8 +120,6 @@ pub struct WorkdayPlan {
     pub duration: Duration,
     /// The length of the day whose start the phase simulates. It is at least `duration`.
     pub pace: Duration,
-    /// Whether each update is sent on a new connection.
-    pub redials: bool,
     /// A shell command that starts together with the phase.
     pub command: Option<String>,
 }
@@ -245,6 +243,8 @@ struct Swarm {
     /// Whether offline peer reports are being counted, and the count so far.
     counting: AtomicBool,
     offline: AtomicU64,
+    /// The number of connections that the nodes have opened.
+    connections: AtomicU64,
     /// The time that nodes took to replace broken streams. While this is set, a broken stream is not an error.
     recoveries: ArcSwapOption<phases::Times>,
     stopped: AtomicBool,
@@ -267,6 +267,7 @@ impl Swarm {
             survivor_watch: ArcSwapOption::empty(),
             counting: AtomicBool::new(false),
             offline: AtomicU64::new(0),
+            connections: AtomicU64::new(0),
             recoveries: ArcSwapOption::empty(),
             stopped: AtomicBool::new(false),
             has_failed_command: AtomicBool::new(false),
@@ -300,13 +301,16 @@ impl Swarm {
     /// Runs a phase, and adds its cost to the result.
     async fn phase<T>(&self, phase: impl Future<Output = T>) -> Phase<T> {
         let (before, started) = (self.used(), std::time::Instant::now());
+        let opened = || self.connections.load(std::sync::atomic::Ordering::Relaxed);
+        let opened_before = opened();
         let result = phase.await;
+        let connections = Some(opened() - opened_before);
         let wall_s = started.elapsed().as_secs_f64();
         let after = self.used();
         let server_cpu_s = after.cpu_since(&before);
         let server_rss_mib = after.usage().map(|usage| usage.rss_mib);
         tokio::time::sleep(self.plan.settle).await;
-        Phase { wall_s, server_cpu_s, server_rss_mib, result }
+        Phase { wall_s, server_cpu_s, server_rss_mib, connections, result }
     }
 
     /// Returns the resource usage of the server processes so far.

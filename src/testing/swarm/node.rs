@@ -1,13 +1,12 @@
 //! A simulated node: it registers, keeps its map stream open, reconnects, and reports changes.
 
-use super::connection::{Connection, ConnectionError, Sender, Server, post};
+use super::connection::{Connection, ConnectionError, PendingResponse, STOCK_AGENT, Server};
 use super::decoder::Part;
 use super::frames::Frames;
 use super::signed_key::Credentials;
 use super::token_watch::observe;
 use super::{Plan, Swarm, VERSION};
-use http_body_util::{BodyExt, Limited};
-use hyper::body::Incoming;
+use bytes::Bytes;
 use quorumscale_control::Initiator;
 use quorumscale_tailcfg::{DiscoKey, NodeKey, PrivateKey};
 use serde_json::{Value, json};
@@ -19,8 +18,6 @@ use std::time::{Duration, Instant};
 use tokio::sync::oneshot;
 use tokio::task::AbortHandle;
 
-/// The maximum size of a registration or update response.
-const MAX_RESPONSE: usize = 64 << 20;
 /// The number of region IDs from which home relays are chosen. The regions do not have to exist.
 const RELAYS: u32 = 60_000;
 /// The range of the random delay before reconnecting.
@@ -39,6 +36,7 @@ pub(super) struct Node {
     server: AtomicUsize,
     endpoint: Mutex<SocketAddr>,
     relay: AtomicU32,
+    /// The connection for the next request. The map stream may be on an earlier one.
     connection: tokio::sync::Mutex<Option<Connection>>,
     /// The first handshake message for the next connection, if it was computed in advance.
     prepared: Mutex<Option<Box<Initiator>>>,
@@ -146,16 +144,12 @@ impl Node {
 
     /// Reports the node's current endpoint and home relay to the server.
     pub async fn report(&self, swarm: &Swarm) -> Result<(), ConnectionError> {
-        self.report_on(self.sender(swarm).await?).await
+        self.post(swarm, "/machine/map", &self.update()).await?.bytes().await.map(drop)
     }
 
-    /// Like [`Self::report`], but uses a new connection to any server.
-    pub async fn redial_and_report(&self, swarm: &Swarm) -> Result<(), ConnectionError> {
-        let Plan { servers, dialer, .. } = &swarm.plan;
-        let server = &servers[rand::random_range(0..servers.len())];
-        let initiator = server.initiate(&self.machine);
-        let connection = Connection::open(dialer, self.number, server, initiator, self.received.clone()).await?;
-        self.report_on(connection.sender().ok_or(ConnectionError::Timeout)?).await
+    /// Returns the request that [`Self::report`] sends.
+    pub fn update(&self) -> Value {
+        self.map_request(false, true)
     }
 
     /// Computes the first handshake message for the next connection. Real clients do this on their own CPUs, so doing it
@@ -172,19 +166,9 @@ impl Node {
         Connection::open(&swarm.plan.dialer, swarm.plan.connected, server, initiator, Arc::default()).await
     }
 
-    /// Like [`Self::report`], but uses the given connection.
-    pub async fn report_on(&self, sender: Sender) -> Result<(), ConnectionError> {
-        let body = post(sender, "/machine/map", &self.map_request(false, true)).await?;
-        Limited::new(body, MAX_RESPONSE)
-            .collect()
-            .await
-            .map(drop)
-            .map_err(|error| ConnectionError::InvalidResponse { path: "/machine/map", reason: error.to_string() })
-    }
-
     /// Fetches the node's ID from the server without opening a stream.
     pub async fn fetch_id(&self, swarm: &Swarm) -> Result<(), ConnectionError> {
-        let body = post(self.sender(swarm).await?, "/machine/map", &self.map_request(false, false)).await?;
+        let body = self.post(swarm, "/machine/map", &self.map_request(false, false)).await?.body().await?;
         Frames::new(body).next(|parts, _| observe(swarm, self, parts)).await.map(drop)
     }
 
@@ -252,7 +236,7 @@ impl Node {
         first: &mut Option<oneshot::Sender<()>>,
         lost_at: Option<Instant>,
     ) -> Result<(), ConnectionError> {
-        let body = post(self.sender(swarm).await?, "/machine/map", &self.map_request(true, false)).await?;
+        let body = self.post(swarm, "/machine/map", &self.map_request(true, false)).await?.body().await?;
         let mut frames = Frames::new(body);
         let mut is_first = true;
         let read = |parts: &[Rc<Part>], bytes: usize| {
@@ -274,24 +258,25 @@ impl Node {
     }
 
     async fn call(&self, swarm: &Swarm, path: &'static str, request: &Value) -> Result<Value, ConnectionError> {
-        let body: Incoming = post(self.sender(swarm).await?, path, request).await?;
-        let invalid = |reason: String| ConnectionError::InvalidResponse { path, reason };
-        let body = Limited::new(body, MAX_RESPONSE).collect().await.map_err(|e| invalid(e.to_string()))?.to_bytes();
-        serde_json::from_slice(&body).map_err(|e| invalid(e.to_string()))
+        let body = self.post(swarm, path, request).await?.bytes().await?;
+        serde_json::from_slice(&body).map_err(|e| ConnectionError::InvalidResponse { path, reason: e.to_string() })
     }
 
-    /// Returns a handle for sending requests, connecting first if necessary.
-    async fn sender(&self, swarm: &Swarm) -> Result<Sender, ConnectionError> {
+    /// Sends a request as the stock client does: on the latest connection, or on a new one if the server has retired or
+    /// closed it. A dial plan starts with the client's current replica, so the server stays the same.
+    async fn post(&self, swarm: &Swarm, path: &'static str, json: &Value) -> Result<PendingResponse, ConnectionError> {
+        let json = Bytes::from(json.to_string());
         let mut connection = self.connection.lock().await;
-        if let Some(sender) = connection.as_ref().and_then(Connection::sender) {
-            return Ok(sender);
+        if let Some(Ok(sent)) = connection.as_ref().map(|open| open.post(STOCK_AGENT, path, json.clone())) {
+            return Ok(sent);
         }
         let server = &swarm.plan.servers[self.server.load(Ordering::Relaxed)];
         let prepared = self.prepared.lock().unwrap_or_else(PoisonError::into_inner).take();
         let initiator = prepared.unwrap_or_else(|| server.initiate(&self.machine));
         let opened =
             Connection::open(&swarm.plan.dialer, self.number, server, initiator, self.received.clone()).await?;
-        connection.insert(opened).sender().ok_or(ConnectionError::Timeout)
+        swarm.connections.fetch_add(1, Ordering::Relaxed);
+        connection.insert(opened).post(STOCK_AGENT, path, json)
     }
 
     fn hostinfo(&self) -> Value {

@@ -62,6 +62,9 @@ pub struct Phase<T> {
     /// The servers' memory at the end of the phase.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub server_rss_mib: Option<f64>,
+    /// The number of connections that the nodes opened, each with a handshake.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub connections: Option<u64>,
     #[serde(flatten)]
     pub result: T,
 }

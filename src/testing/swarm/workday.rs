@@ -27,8 +27,8 @@ const NODES_PER_JOB: usize = 5;
 const LOGOUT_SHARE: f64 = 0.75;
 /// The number of changes whose delivery is measured, if each is fast enough.
 const PROBES: f64 = 600.0;
-/// How often a replica asks for traffic counters, whatever the length of the day.
-const SAMPLE_INTERVAL: Duration = Duration::from_secs(300);
+/// How often each node sends a request that changes nothing, whatever the length of the day.
+const REPEAT_INTERVAL: Duration = Duration::from_secs(300);
 /// The time after which an operation counts as failed.
 const TIMEOUT: Duration = Duration::from_secs(60);
 const RETRY_DELAY: Duration = Duration::from_millis(150);
@@ -46,7 +46,7 @@ pub(super) async fn run(swarm: &Arc<Swarm>, plan: &WorkdayPlan, progress: &Progr
         tasks.spawn(day.clone().use_laptop(laptop.clone()));
     }
     for node in swarm.nodes() {
-        tasks.spawn(day.clone().send_samples(node));
+        tasks.spawn(day.clone().repeat_updates(node));
     }
     for job in 0..swarm.plan.connected.div_ceil(NODES_PER_JOB) {
         tasks.spawn(day.clone().run_job(job));
@@ -88,7 +88,6 @@ struct Day {
     started: Instant,
     end: Instant,
     length: Duration,
-    redials: bool,
     registrations: Tally,
     reconnects: Tally,
     updates: Tally,
@@ -105,7 +104,6 @@ impl Day {
             started,
             end: started + plan.duration,
             length: plan.pace,
-            redials: plan.redials,
             registrations,
             reconnects,
             updates,
@@ -151,15 +149,12 @@ impl Day {
     }
 
     async fn report(&self, node: &Node) -> bool {
-        let report = || async {
-            if self.redials { node.redial_and_report(&self.swarm).await } else { node.report(&self.swarm).await }
-        };
-        self.measure(&self.updates, "report its endpoint", report).await
+        self.measure(&self.updates, "report its endpoint", || node.report(&self.swarm)).await
     }
 
-    /// Sends an update that changes nothing whenever a stock client would send its traffic counters.
-    async fn send_samples(self: Arc<Self>, node: Arc<Node>) {
-        let interval = SAMPLE_INTERVAL.div_duration_f64(self.length);
+    /// Sends updates that change nothing. They stand in for health reports and responses to the server's requests.
+    async fn repeat_updates(self: Arc<Self>, node: Arc<Node>) {
+        let interval = REPEAT_INTERVAL.div_duration_f64(self.length);
         let mut pause = interval * rand::random::<f64>();
         while self.wait(std::mem::replace(&mut pause, interval)).await {
             if node.live.load(Ordering::Relaxed) {

@@ -1,7 +1,8 @@
 //! Detects when the servers accept writes again.
 //!
 //! The probe uses a dedicated thread and dedicated connections. The nodes' own connections queue behind the handshakes
-//! of all reconnecting nodes, which can last for seconds after the servers have recovered.
+//! of all reconnecting nodes, which can last for seconds after the servers have recovered. The probe therefore doesn't
+//! pose as a stock client, whose connections a cluster would retire.
 
 use super::Swarm;
 use super::connection::{Connection, Server};
@@ -14,6 +15,7 @@ use tokio::sync::oneshot;
 /// The timeout for one attempt, and the delay after a failed one.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_millis(500);
 const PAUSE: Duration = Duration::from_millis(20);
+const AGENT: &str = "quorumscale-write-probe";
 
 /// A connected probe. Dropping it stops its thread.
 pub(super) struct WriteProbe {
@@ -64,8 +66,9 @@ async fn run(
 /// Retries an endpoint change on one server until it is accepted.
 async fn write(swarm: &Swarm, server: &Server, mut connection: Option<Connection>, node: &Node) {
     loop {
-        if let Some(sender) = connection.as_ref().and_then(Connection::sender) {
-            if let Ok(Ok(())) = tokio::time::timeout(ATTEMPT_TIMEOUT, node.report_on(sender)).await {
+        let sent = connection.as_ref().map(|open| open.post(AGENT, "/machine/map", node.update().to_string().into()));
+        if let Some(Ok(sent)) = sent {
+            if let Ok(Ok(_)) = tokio::time::timeout(ATTEMPT_TIMEOUT, sent.bytes()).await {
                 return;
             }
         } else {
