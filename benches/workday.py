@@ -8,6 +8,7 @@ Usage: benches/workday.py prepare|run|report BINARY CLUSTER_DIRECTORY SERVER_URL
 import collections
 import concurrent.futures
 import http.client
+import itertools
 import json
 import math
 import os
@@ -253,6 +254,21 @@ def print_resources(samples: list[dict[str, float]]) -> bool:
     return all(row[-1] == "level" for row in rows)
 
 
+def print_heap_trend(samples: list[dict[str, float]]) -> None:
+    """Prints the Theil-Sen slope of each replica's heap, which the peaks of backups and compactions don't distort."""
+    rows = []
+    for replica in REPLICAS:
+        last = [it for it in samples if it["replica"] == replica and it["seconds"] >= DURATION * 2 / 3]
+        if len(last) < 2:
+            rows.append([f"replica {replica}", None, None, None])
+            continue
+        pairs = itertools.combinations(last, 2)
+        slope = statistics.median((b["memory_mib"] - a["memory_mib"]) / (b["seconds"] - a["seconds"]) for a, b in pairs)
+        heap = statistics.median(it["memory_mib"] for it in last)
+        rows.append([f"replica {replica}", heap, f"{slope * 60:+.2f}", f"{100 * slope * DURATION / 3 / heap:+.1f}"])
+    print_table(["heap in the last third", "median, MiB", "trend, MiB per minute", "trend over the third, %"], rows)
+
+
 def report() -> None:
     swarm, tools = (json.loads((DIRECTORY / name).read_text()) for name in ["swarm.json", "tools.json"])
     day, connected = swarm["workday"], swarm["connect"]["nodes_with_all_peers"]
@@ -274,6 +290,7 @@ def report() -> None:
         rows.append([group.replace("_", " "), day[group]["nodes"], *hourly, *(kib * DURATION / 3600 for kib in hourly)])
     print_table(["KiB received per node", "nodes", "per hour, p50", "p99", "whole run, p50", "p99"], rows)
     is_level = print_resources(tools["samples"])
+    print_heap_trend(tools["samples"])
     print(f"\nScheduled backups and archived changes use {disk_mib(DIRECTORY / 'backups'):.1f} MiB.")
     for complaint in swarm["complaints"]:
         print(f"warning: {complaint}")
