@@ -77,12 +77,12 @@ impl ColumnFamily {
         options.set_max_write_buffer_number(2);
         // Records are written more often than they are read, which only happens at each start.
         options.set_compression_type(DBCompressionType::Lz4);
+        // The comparison of disk and memory must read the disk, and not a cache. The log is read in order, by the archive
+        // and for slow followers, so its cache would slowly fill with blocks that are not needed again.
+        let mut blocks = BlockBasedOptions::default();
+        blocks.disable_cache();
+        options.set_block_based_table_factory(&blocks);
         if let ColumnFamily::State | ColumnFamily::StateMeta = self {
-            // These families are read at the start, and when disk and memory are compared. The
-            // comparison must read the disk, and not a cache.
-            let mut blocks = BlockBasedOptions::default();
-            blocks.disable_cache();
-            options.set_block_based_table_factory(&blocks);
             options.set_level_zero_file_num_compaction_trigger(FLUSHES_PER_COMPACTION);
             options.set_level_zero_slowdown_writes_trigger(2 * FLUSHES_PER_COMPACTION);
             options.set_level_zero_stop_writes_trigger(3 * FLUSHES_PER_COMPACTION);

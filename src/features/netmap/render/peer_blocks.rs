@@ -18,7 +18,7 @@ pub const IDS: u64 = 64;
 /// in use at once, they are compressed again for each map.
 const MAX_VERSIONS: usize = 8;
 
-/// Blocks without nodes are evicted once the cache exceeds twice the node count by this many blocks.
+/// Blocks without nodes are evicted once the cache exceeds twice the blocks in use by this many.
 const SPARE: usize = 16;
 
 /// The maximum number of cached slices per block. One set of service hosts needs at most one slice per peer.
@@ -109,6 +109,8 @@ impl PeerBlock {
 pub struct PeerBlockCache {
     /// The versions of each block by block number, most recently used first.
     blocks: HashMap<u64, VecDeque<Arc<PeerBlock>>>,
+    /// The number of blocks that had nodes at the last eviction.
+    used: usize,
 }
 
 impl PeerBlockCache {
@@ -127,9 +129,14 @@ impl PeerBlockCache {
 
     /// Evicts blocks without nodes once enough have accumulated.
     pub fn sweep(&mut self, state: &State) {
-        if self.blocks.len() > 2 * state.node_count() + SPARE {
-            let used: HashSet<u64> = state.nodes().map(|node| node.id.0 / IDS).collect();
+        self.sweep_with(state.node_count(), || state.nodes().map(|node| node.id.0 / IDS).collect());
+    }
+
+    fn sweep_with(&mut self, nodes: usize, find_used: impl FnOnce() -> HashSet<u64>) {
+        if self.blocks.len() > 2 * self.used.min(nodes) + SPARE {
+            let used = find_used();
             self.blocks.retain(|number, _| used.contains(number));
+            self.used = used.len();
         }
     }
 }
@@ -152,6 +159,18 @@ mod tests {
         assert_eq!(other.plain(true), &br#""a","b2""#[..]);
         assert!(Arc::ptr_eq(&first, &blocks.get(3, rendered)));
         assert_eq!(first.compressed(true).blocks.as_ptr(), first.compressed(true).blocks.as_ptr());
+    }
+
+    #[test]
+    fn blocks_of_short_lived_nodes_do_not_accumulate() {
+        const LASTING: u64 = 10;
+        let mut blocks = PeerBlockCache::default();
+        for number in 0..500 {
+            blocks.get(number, peers(&["node"]));
+            blocks.sweep_with((LASTING * IDS) as usize, || (0..LASTING).chain([number]).collect());
+            assert!(blocks.blocks.len() <= 2 * (LASTING as usize + 1) + SPARE, "after block {number}");
+        }
+        assert!((0..LASTING).all(|number| blocks.blocks.contains_key(&number)));
     }
 
     #[test]
