@@ -39,7 +39,8 @@ async fn swarm_dials_only_when_a_stock_client_would() {
         // The pause between phases outlasts a connection on which no map request is expected. A node that only
         // registers keeps further nodes from joining during the fan-out.
         let line = format!(
-            "debug swarm -n 6 --connected 5 --rounds 2 --until fanout --settle 2500ms --keep --auth-key {key} --servers {}",
+            "debug swarm -n 6 --connected 5 --rounds 2 --until fanout --settle 2500ms --keep --auth-key {key} \
+             --servers {}",
             cluster.url(1)
         );
         let report = cluster.json(1, &line.split(' ').collect::<Vec<_>>());

@@ -77,8 +77,8 @@ impl ColumnFamily {
         options.set_max_write_buffer_number(2);
         // Records are written more often than they are read, which only happens at each start.
         options.set_compression_type(DBCompressionType::Lz4);
-        // The comparison of disk and memory must read the disk, and not a cache. The log is read in order, by the archive
-        // and for slow followers, so its cache would slowly fill with blocks that are not needed again.
+        // The comparison of disk and memory must read the disk, and not a cache. The log is read in order, by the
+        // archive and for slow followers, so its cache would slowly fill with blocks that nothing needs.
         let mut blocks = BlockBasedOptions::default();
         blocks.disable_cache();
         options.set_block_based_table_factory(&blocks);

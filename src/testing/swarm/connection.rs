@@ -246,7 +246,7 @@ impl Connection {
         Ok(Self { sender, authority: server.origin.authority.clone() })
     }
 
-    /// Starts to post JSON to `path`. Fails without sending anything if the connection is closed or has received GOAWAY.
+    /// Starts to post JSON to `path`. Fails without sending anything if the connection is closed or retired.
     pub fn post(&self, agent: &str, path: &'static str, json: Bytes) -> Result<PendingResponse, ConnectionError> {
         let request = http::Request::post(format!("https://{}{path}", self.authority));
         let request = request.header(USER_AGENT, agent).header(CONTENT_LENGTH, json.len()).body(())?;
