@@ -96,7 +96,7 @@ pub struct CertificateFailure {
 /// A state transition of a certificate.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum CertificateStep {
-    /// Stores the [`Certificate::account_key`].
+    /// Stores the [`Certificate::account_key`], unless there is one, which the CA may already know.
     Account(String),
     /// Stores a new order, or adds its challenge.
     Ordered(CertificateOrder),
@@ -137,6 +137,7 @@ impl State {
 pub(crate) fn advance(txn: &mut Transaction, id: &CertificateId, step: &CertificateStep) -> Outcome {
     let mut certificate = txn.certificate(id).map(|existing| Certificate::clone(existing)).unwrap_or_default();
     match step {
+        CertificateStep::Account(_) if certificate.account_key.is_some() && txn.has_current_rules() => {}
         CertificateStep::Account(key) => certificate.account_key = Some(key.clone()),
         CertificateStep::Ordered(order) => certificate.order = Some(order.clone()),
         CertificateStep::Issued(issued) => {

@@ -23,6 +23,7 @@ mod applications;
 mod certificate_cache;
 mod challenge;
 mod order;
+mod registration;
 mod renewal_info;
 mod schedule;
 #[cfg(test)]

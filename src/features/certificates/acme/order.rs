@@ -4,22 +4,23 @@
 //! order. Accounts are looked up by key, and orders by URL.
 
 use super::certificate_cache;
+use super::registration::Registration;
 use super::renewal_info::certificate_identifier;
 use super::schedule::renewal;
 use super::transport::{AcmeHttp, TransportError};
 use instant_acme::{
-    Account, AccountBuilder, AuthorizationStatus, ChallengeStatus, ChallengeType, ExternalAccountKey, Identifier, Key,
-    NewAccount, NewOrder, Order, OrderStatus, Problem, RetryPolicy,
+    Account, AuthorizationStatus, ChallengeStatus, ChallengeType, Identifier, Key, NewOrder, Order, OrderStatus,
+    Problem, RetryPolicy,
 };
-use quorumscale_cluster::{Cluster, Unavailable, WriteError};
+use quorumscale_cluster::{Cluster, WriteError};
 use quorumscale_config::{Acme, AcmeChallenge};
 use quorumscale_dns::provider::ProviderError;
 use quorumscale_state::{
     Certificate, CertificateChallenge, CertificateId, CertificateOrder, CertificateStep, Command, IssuedCertificate,
     Time, apps,
 };
+use quorumscale_util::reason;
 use quorumscale_util::sensitive::Sensitive;
-use quorumscale_util::{boxed, reason};
 use rcgen::{CertificateParams, DistinguishedName, KeyPair};
 use rustls::pki_types::{PrivateKeyDer, PrivatePkcs8KeyDer};
 use std::time::Duration;
@@ -31,9 +32,6 @@ pub const CERTIFICATE_KEY: &str = "certificate key";
 /// How long to poll for the CA to validate the challenge, and then to issue the certificate.
 const POLLING: RetryPolicy =
     RetryPolicy::new().initial_delay(Duration::from_millis(500)).backoff(1.5).timeout(Duration::from_secs(120));
-
-/// The delay between attempts to store a new account key.
-const STORE_RETRY: Duration = Duration::from_secs(5);
 
 /// How long to wait for all replicas to apply the challenge. The CA probably can't reach an unresponsive replica
 /// anyway.
@@ -66,10 +64,6 @@ pub enum LocalError {
     SigningRequest(rcgen::Error),
     #[error("cannot decrypt the cluster's keys")]
     ClusterKeys,
-    #[error("another leader created an account first, which the next attempt will use")]
-    Superseded,
-    #[error(transparent)]
-    Task(tokio::task::JoinError),
 }
 
 impl From<WriteError> for OrderError {
@@ -79,7 +73,6 @@ impl From<WriteError> for OrderError {
 }
 
 /// One attempt by the leader to obtain a certificate.
-#[derive(Clone)]
 pub struct OrderAttempt {
     pub cluster: Cluster,
     pub config: Acme,
@@ -125,11 +118,22 @@ impl OrderAttempt {
         Ok(self.issued(chain, stored.key, not_after))
     }
 
-    /// Returns the account of the stored key, or creates one. Either way, its contact is `acme_email`.
+    /// Returns the account of the stored key, and creates either if necessary. Its contact is `acme_email`.
     async fn account(&self, record: &Certificate) -> Result<Account, OrderError> {
         let contact = self.config.email.as_ref().map(|email| format!("mailto:{email}"));
-        let Some(account) = self.stored_account(record).await? else {
-            return self.create_account(record, contact).await;
+        let Some(sealed) = &record.account_key else {
+            let key = self.store_account_key().await?;
+            return self.create_account(key, contact).await;
+        };
+        let key = self.open(ACCOUNT_KEY, sealed)?;
+        let (builder, parsed) = (Account::builder_with_http(Box::new(self.client.clone())), key_and_der(&key)?);
+        let account = match builder.from_key(parsed, self.id.directory.clone()).await {
+            Ok((account, _)) => account,
+            // A CA may ask for a binding instead of reporting that the account doesn't exist.
+            Err(instant_acme::Error::Api(problem)) if !is_transient(&problem) => {
+                return self.create_account(key, contact).await;
+            }
+            Err(error) => return Err(self.explain(error)),
         };
         if let Some(contact) = &contact {
             account.update_contacts(&[contact]).await.map_err(|error| self.explain(error))?;
@@ -137,84 +141,27 @@ impl OrderAttempt {
         Ok(account)
     }
 
-    /// Looks up the account of the stored key. Returns `None` if there is no key, or if the CA does not know it.
-    async fn stored_account(&self, record: &Certificate) -> Result<Option<Account>, OrderError> {
-        let Some(sealed) = &record.account_key else { return Ok(None) };
-        let key =
-            key_and_der(&self.open(ACCOUNT_KEY, sealed)?).map_err(|error| LocalError::AccountKey(error.into()))?;
-        match self.builder().from_key(key, self.id.directory.clone()).await {
-            Ok((account, _)) => Ok(Some(account)),
-            // Earlier releases stored the key first, even if the CA then refused to create the account.
-            Err(instant_acme::Error::Api(problem)) if kind(&problem) == "accountDoesNotExist" => Ok(None),
+    /// Stores a new account key. Returns the key in the state, which is another leader's if that one came first.
+    async fn store_account_key(&self) -> Result<Sensitive<Vec<u8>>, OrderError> {
+        let (_, key) = Key::generate_pkcs8().map_err(|error| LocalError::AccountKey(error.into()))?;
+        let sealed = self.seal(ACCOUNT_KEY, key.secret_pkcs8_der())?;
+        self.write(CertificateStep::Account(sealed.clone())).await?;
+        let stored = self.cluster.view().certificate(&self.id).and_then(|record| record.account_key.clone());
+        self.open(ACCOUNT_KEY, &stored.unwrap_or(sealed))
+    }
+
+    async fn create_account(&self, key: Sensitive<Vec<u8>>, contact: Option<String>) -> Result<Account, OrderError> {
+        let (parsed, external_account) = (key_and_der(&key)?, self.config.external_account.clone());
+        let client = Registration { client: self.client.clone(), key, contact, external_account };
+        match Account::builder_with_http(Box::new(client)).create_from_key(parsed, self.id.directory.clone()).await {
+            Ok((account, _)) => Ok(account),
+            Err(instant_acme::Error::Api(problem)) if !is_transient(&problem) => Err(self.account_refusal(&problem)),
             Err(error) => Err(self.explain(error)),
         }
     }
 
-    /// Creates an account and stores its key. The library sends a contact or a binding only with a key that it
-    /// generates itself, so the key cannot be stored first.
-    ///
-    /// The binding credentials may work only once. The work therefore runs in its own task, which continues when a
-    /// leader change cancels the attempt.
-    async fn create_account(&self, record: &Certificate, contact: Option<String>) -> Result<Account, OrderError> {
-        let (attempt, replaced) = (self.clone(), record.account_key.clone());
-        let task = boxed::spawn(async move {
-            let contact = contact.as_deref();
-            let new =
-                NewAccount { contact: contact.as_slice(), terms_of_service_agreed: true, only_return_existing: false };
-            let external_account = attempt.config.external_account.as_ref();
-            let binding = external_account.map(|known| ExternalAccountKey::new(known.key_id.clone(), &known.hmac_key));
-            let created = attempt.builder().create(&new, attempt.id.directory.clone(), binding.as_ref()).await;
-            let (account, credentials) = created.map_err(|error| match error {
-                instant_acme::Error::Api(problem) if !is_transient(&problem) => attempt.account_refusal(&problem),
-                error => attempt.explain(error),
-            })?;
-            let key = attempt.seal(ACCOUNT_KEY, credentials.private_key().secret_pkcs8_der())?;
-            attempt.store_account_key(&key, replaced.as_deref()).await.map(|()| account)
-        });
-        task.await.map_err(LocalError::Task)?
-    }
-
-    /// Stores a new account key, and retries for as long as an outage lasts.
-    async fn store_account_key(&self, key: &str, replaced: Option<&str>) -> Result<(), OrderError> {
-        loop {
-            match self.try_to_store_account_key(key, replaced).await {
-                Err(OrderError::Local(LocalError::Write(WriteError::Unavailable(
-                    error @ (Unavailable::NoQuorum
-                    | Unavailable::Timeout(_)
-                    | Unavailable::Refused(_)
-                    | Unavailable::Behind(_)),
-                )))) => {
-                    tracing::warn!(%error, "the new ACME account key is not stored yet: keep this replica running");
-                    tokio::time::sleep(STORE_RETRY).await;
-                }
-                result => return result,
-            }
-        }
-    }
-
-    /// Gives way to a key that another leader has stored, because an order may depend on it. The check and the write
-    /// are not atomic, which at worst fails one order.
-    async fn try_to_store_account_key(&self, key: &str, replaced: Option<&str>) -> Result<(), OrderError> {
-        let view = self.cluster.linearizable().await.map_err(WriteError::Unavailable)?;
-        let record = view.certificate(&self.id);
-        match record.and_then(|record| record.account_key.as_deref()) {
-            stored if stored == replaced => self.write(CertificateStep::Account(key.into())).await?,
-            Some(stored) if stored == key => {}
-            _ => return Err(LocalError::Superseded.into()),
-        }
-        // The CA may have refused the next leader, because this account used up the binding credentials.
-        if record.is_some_and(|record| record.trouble.is_some()) {
-            self.write(CertificateStep::TryNow).await?;
-        }
-        Ok(())
-    }
-
     fn is_for_app(&self) -> bool {
         apps::by_domain(&self.cluster.view(), &self.id.host_name).is_some()
-    }
-
-    fn builder(&self) -> AccountBuilder {
-        Account::builder_with_http(Box::new(self.client.clone()))
     }
 
     /// Returns the order in progress, or places a new one.
@@ -456,9 +403,10 @@ impl OrderAttempt {
 }
 
 /// Returns the account key both parsed and DER-encoded, because `instant_acme` requires both forms.
-fn key_and_der(key: &[u8]) -> Result<(Key, PrivateKeyDer<'static>), instant_acme::Error> {
+fn key_and_der(key: &[u8]) -> Result<(Key, PrivateKeyDer<'static>), LocalError> {
     let der = PrivatePkcs8KeyDer::from(key.to_vec());
-    Ok((Key::from_pkcs8_der(der.clone_key())?, PrivateKeyDer::Pkcs8(der)))
+    let parsed = Key::from_pkcs8_der(der.clone_key()).map_err(|error| LocalError::AccountKey(error.into()))?;
+    Ok((parsed, PrivateKeyDer::Pkcs8(der)))
 }
 
 /// Returns true if the CA's error is temporary (HTTP 429 or 5xx).

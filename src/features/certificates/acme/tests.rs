@@ -15,7 +15,6 @@ use quorumscale_util::sensitive::Sensitive;
 use rustls::pki_types::{CertificateDer, ServerName};
 use serde_json::{Value, json};
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
-use tokio::sync::oneshot;
 use tower::ServiceExt;
 use tower_http::set_header::SetResponseHeaderLayer;
 
@@ -276,10 +275,11 @@ async fn new_account_includes_contact() {
             acme.attempt(&acme.record()).await;
             let found = acme.record().trouble.unwrap().reason;
             assert!(found.starts_with(remedy) && found.ends_with(reason), "{found}");
-            let is_bound = requests.try_recv().unwrap()["externalAccountBinding"].is_object();
+            let last = std::iter::from_fn(|| requests.try_recv().ok()).last().unwrap();
+            let is_bound = last["externalAccountBinding"].is_object();
             assert_eq!(is_bound, acme.config.external_account.is_some());
         }
-        assert!(requests.is_empty() && orders.try_recv().is_ok() && acme.record().account_key.is_some());
+        assert!(orders.try_recv().is_ok() && acme.record().account_key.is_some());
     }
 }
 
@@ -303,7 +303,7 @@ async fn any_refusal_is_quoted_and_its_delay_is_honored() {
 }
 
 #[tokio::test]
-async fn stored_account_key_is_kept_if_ca_knows_it() {
+async fn stored_account_key_is_used_whether_or_not_the_ca_knows_it() {
     for knows_keys in [true, false] {
         let (directory, mut requests, _orders) = strict_ca(knows_keys).await;
         let mut acme = acme_at(&directory, AcmeChallenge::TlsAlpn);
@@ -315,50 +315,45 @@ async fn stored_account_key_is_kept_if_ca_knows_it() {
             assert_eq!(last["contact"], json!([format!("mailto:{email}")]));
             keys.push(acme.record().account_key.unwrap());
         }
-        assert_eq!(keys[0] == keys[1], knows_keys);
+        assert_eq!(keys[0], keys[1]);
     }
 }
 
-/// Starts a CA that responds to a request for an account only when the test sends on the channel that it hands over.
-async fn slow_ca() -> (Acme, UnboundedReceiver<oneshot::Sender<()>>) {
-    let (sender, requests) = unbounded_channel();
-    let account = async move || {
-        let (respond, wait) = oneshot::channel();
-        sender.send(respond).unwrap();
-        wait.await.unwrap();
-        (StatusCode::CREATED, Json(json!({"status": "valid"})))
+/// Starts a CA that creates one account, as single-use binding credentials allow, and never sends that response. Also
+/// returns the public key of each request for an account, and the orders.
+async fn ca_that_loses_its_response() -> (Acme, UnboundedReceiver<Value>, UnboundedReceiver<Value>) {
+    let (sender, keys) = unbounded_channel();
+    let registered = Arc::new(std::sync::OnceLock::new());
+    let account = async move |Json(signed): Json<Value>| {
+        let header = URL_SAFE_NO_PAD.decode(signed["protected"].as_str().unwrap()).unwrap();
+        let key = serde_json::from_slice::<Value>(&header).unwrap()["jwk"].clone();
+        let is_first = registered.set(key.clone()).is_ok();
+        sender.send(key.clone()).unwrap();
+        if is_first {
+            std::future::pending::<()>().await;
+        }
+        match registered.get() == Some(&key) {
+            true => (StatusCode::OK, Json(json!({"status": "valid"}))),
+            false => (StatusCode::FORBIDDEN, Json(json!({"type": "urn:ietf:params:acme:error:unauthorized"}))),
+        }
     };
-    (acme_at(&failing_ca_with(true, post(account)).await.0, AcmeChallenge::TlsAlpn), requests)
+    let (directory, orders) = failing_ca_with(true, post(account)).await;
+    (acme_at(&directory, AcmeChallenge::TlsAlpn), keys, orders)
 }
 
 #[tokio::test]
-async fn account_key_is_stored_after_the_attempt_is_canceled() {
-    let (acme, mut requests) = slow_ca().await;
-    let (record, mut applied) = (acme.record(), acme.cluster.applied());
-    let respond = tokio::select! {
-        () = acme.attempt(&record) => panic!("the attempt should wait for the CA"),
-        respond = requests.recv() => respond.unwrap(),
-    };
-    // The next leader is refused, because the binding credentials are used up.
-    let next = acme.cluster.now() + Duration::from_secs(3600);
-    acme.advance(CertificateStep::Failed { reason: "refused".into(), next, ends_order: true }).await;
-    _ = respond.send(());
-    let stored = applied
-        .wait_for(|_| acme.record().account_key.is_some() && is_due(&acme.record(), Time(0), acme.cluster.now()));
-    tokio::time::timeout(Duration::from_secs(30), stored).await.expect("the key should be stored").unwrap();
-}
-
-#[tokio::test]
-async fn late_account_key_does_not_overwrite_newer_key() {
-    let (acme, mut requests) = slow_ca().await;
-    let Acme { cluster, config, id, .. } = acme.clone();
-    let (attempt, record) =
-        (OrderAttempt { cluster, config, https: Https::default(), id, client: AcmeHttp::new() }, acme.record());
-    let (result, ()) = tokio::join!(attempt.run(&record), async {
-        let respond = requests.recv().await.unwrap();
-        acme.advance(CertificateStep::Account("newer".into())).await;
-        respond.send(()).unwrap();
-    });
-    assert!(matches!(result, Err(OrderError::Local(order::LocalError::Superseded))));
-    assert_eq!(acme.record().account_key.as_deref(), Some("newer"));
+async fn next_leader_uses_the_account_whose_response_was_lost() {
+    for has_read_the_key in [true, false] {
+        let (acme, mut keys, mut orders) = ca_that_loses_its_response().await;
+        let empty = acme.record();
+        let first = tokio::select! {
+            () = acme.attempt(&empty) => panic!("the attempt should wait for the CA"),
+            key = keys.recv() => key.unwrap(),
+        };
+        let stored = acme.record();
+        acme.attempt(if has_read_the_key { &stored } else { &empty }).await;
+        assert_eq!(keys.try_recv().unwrap(), first);
+        assert!(orders.try_recv().is_ok(), "{:?}", acme.record().trouble);
+        assert_eq!(acme.record().account_key, stored.account_key);
+    }
 }

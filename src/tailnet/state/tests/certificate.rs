@@ -34,6 +34,7 @@ impl World {
 fn order_persists_until_issued() {
     let (mut world, id) = (World::new(), id("ca", "vpn.example.com"));
     world.advance(&id, CertificateStep::Account("key".into()));
+    world.advance(&id, CertificateStep::Account("a former leader's".into()));
     world.advance(&id, CertificateStep::Ordered(order("1")));
     let known = world.certificate(&id);
     assert_eq!((known.account_key.as_deref(), known.order), (Some("key"), Some(order("1"))));

@@ -164,7 +164,7 @@ impl Orders {
     }
 }
 
-/// Returns the key of an account that the cluster has with the CA.
+/// Returns the cluster's account key for the CA.
 fn account_key(acme: &Acme) -> Option<String> {
     let view = acme.cluster.view();
     let mut records = view.certificates().filter(|(id, _)| id.directory == acme.id.directory);
