@@ -122,6 +122,13 @@ fn issue(txn: &mut Transaction, id: &str, hash: SecretHash, expires: Time, repla
     if txn.invitation(id).is_some() {
         return Err(Refused::KeyPrefixTaken);
     }
+    if txn.has_current_rules() && txn.invitations().count() >= MAX_INVITATIONS {
+        // An accepted invitation stays, because it keeps its replica ID from being assigned again.
+        let unused = txn.invitations().filter(|it| it.admission.is_none() && it.expires <= txn.now());
+        if let Some(oldest) = unused.min_by_key(|it| it.expires).map(|it| it.id.clone()) {
+            txn.delete::<Invitations>(&oldest);
+        }
+    }
     if txn.invitations().count() >= MAX_INVITATIONS {
         return Err(Refused::TooManyInvitations(MAX_INVITATIONS));
     }

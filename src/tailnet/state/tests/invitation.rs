@@ -93,6 +93,20 @@ fn invitation_count_is_limited() {
 }
 
 #[test]
+fn expired_invitation_makes_room() {
+    for format in [PREVIOUS_FORMAT, COMMAND_FORMAT] {
+        let mut world = World::with_format(super::settings(), format);
+        for n in 0..50 {
+            world.ok(issue(&world, &n.to_string()));
+        }
+        world.ok(accept("0", "0", "one"));
+        world.wait(HOUR);
+        assert_eq!(world.run(issue(&world, "one more")).is_ok(), format == COMMAND_FORMAT);
+        assert!(world.state.invitations().count() == 50 && world.state.invitation("0").is_some());
+    }
+}
+
+#[test]
 fn acceptance_repeats_only_during_the_join() {
     let ends: [fn(&mut World); 3] = [
         |world| drop(world.ok(step("a", InvitationStep::Settle))),
