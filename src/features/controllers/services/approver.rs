@@ -7,21 +7,24 @@
 //!
 //! Once a service has the maximum number of hosts, a waiting node replaces an automatically approved host that is less
 //! available. Otherwise, abandoned nodes would keep their successors out. The leader therefore also checks a full
-//! service when one of its advertisers connects, disconnects, or gains or loses access.
+//! service when one of its advertisers connects, disconnects, or gains or loses access. A failed probe is not reported
+//! as a change, so it also looks for replacements periodically.
 
 use quorumscale_cluster::{Cluster, FeedEvent, Unavailable, WriteError};
 use quorumscale_policy::{CompiledPolicies, Policy};
 use quorumscale_state::{
-    AutoApprovals, Batch, Change, Command, HostApproval, MAX_SERVICE_HOSTS, NodeId, Refused, Service, ServiceEdit,
-    ServiceName, State,
+    AdminAction, AutoApprovals, Batch, Change, Command, HostApproval, MAX_SERVICE_HOSTS, NodeId, Origin, Refused,
+    Service, ServiceEdit, ServiceName, State,
 };
-use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::time::MissedTickBehavior;
 
 /// The delay before retrying after the cluster failed to accept a write.
 const RETRY: Duration = Duration::from_millis(500);
+/// How often the leader looks for unresponsive hosts of full services.
+const REPLACEMENT_INTERVAL: Duration = Duration::from_secs(5);
 /// A command takes no further services once it has this many decisions, which keeps log entries small.
 const DECISIONS_PER_COMMAND: usize = 500;
 
@@ -31,6 +34,8 @@ pub async fn run(cluster: Cluster, policies: Arc<CompiledPolicies>) {
     let mut batches = cluster.changes();
     let mut before = cluster.view();
     let mut pending = all_services(&before);
+    let mut review = tokio::time::interval(REPLACEMENT_INTERVAL);
+    review.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         if !cluster.is_leader() {
             pending.clear();
@@ -53,6 +58,9 @@ pub async fn run(cluster: Cluster, policies: Arc<CompiledPolicies>) {
                 Ok(()) => pending = all_services(&cluster.view()),
                 Err(_) => return,
             },
+            _ = review.tick(), if before.has_services() && cluster.is_leader() => {
+                pending.extend(with_replaceable_hosts(&cluster.view()));
+            }
             () = tokio::time::sleep(RETRY), if !pending.is_empty() => {}
         }
     }
@@ -62,6 +70,25 @@ fn all_services(view: &State) -> BTreeSet<ServiceName> {
     view.services().map(|service| service.name.clone()).collect()
 }
 
+fn is_full(view: &State, name: &ServiceName) -> bool {
+    view.approved_hosts(name).count() >= MAX_SERVICE_HOSTS
+}
+
+/// Returns the full services in which a waiting node would replace a host, if the policy approved it.
+fn with_replaceable_hosts(view: &State) -> Vec<ServiceName> {
+    let has_replacement = |service: &Service| {
+        let mut waiting: Vec<_> = advertisers(view, &service.name, None).collect();
+        view.rank_waiting_hosts(service, &mut waiting);
+        !view.hosts_replaced_by(service, &waiting, &|_| true).is_empty()
+    };
+    let services = view.services().filter(|service| is_full(view, &service.name) && has_replacement(service));
+    services.map(|service| service.name.clone()).collect()
+}
+
+fn advertisers(view: &State, name: &ServiceName, approval: Option<HostApproval>) -> impl Iterator<Item = NodeId> {
+    view.service_advertisers(name).filter(move |id| view.host_approval(name, *id) == approval)
+}
+
 /// Returns the services whose automatic approvals may have to change.
 fn affected_services(before: &State, batch: &Batch) -> BTreeSet<ServiceName> {
     let (view, mut names) = (&batch.view, BTreeSet::new());
@@ -69,7 +96,6 @@ fn affected_services(before: &State, batch: &Batch) -> BTreeSet<ServiceName> {
         return names;
     }
     let has_new_owner = |id| before.node(id).map(|node| &node.owner) != view.node(id).map(|node| &node.owner);
-    let is_full = |name: &&ServiceName| view.approved_hosts(name).count() >= MAX_SERVICE_HOSTS;
     let advertised = |id| view.advertisement(id).into_iter().flat_map(|listed| listed.services.keys());
     for change in &batch.changes {
         match change {
@@ -80,8 +106,8 @@ fn affected_services(before: &State, batch: &Batch) -> BTreeSet<ServiceName> {
             Change::NodeChanged { node, what } if what.record && has_new_owner(*node) => {
                 names.extend(advertised(*node).cloned());
             }
-            Change::NodeChanged { node, .. } if Availability::of(before, *node) != Availability::of(view, *node) => {
-                names.extend(advertised(*node).filter(is_full).cloned());
+            Change::NodeChanged { node, what } if what.online || what.key || what.record => {
+                names.extend(advertised(*node).filter(|name| is_full(view, name)).cloned());
             }
             _ => {}
         }
@@ -96,9 +122,14 @@ async fn apply(
     pending: &mut BTreeSet<ServiceName>,
 ) -> Result<(), Unavailable> {
     // A local view is enough, because the state rejects a decision whose inputs have changed.
-    while let Some(approvals) = decide(&cluster.view(), policies, pending) {
+    loop {
+        let view = cluster.view();
+        let Some(approvals) = decide(&view, policies, pending) else { break };
+        let notes = describe_replacements(&view, &approvals);
+        drop(view);
         match cluster.write(Command::EditServices { edit: ServiceEdit::AutoApprove(approvals) }).await {
-            Ok(_) | Err(WriteError::Refused(Refused::Stale)) => {}
+            Ok(_) => audit(cluster, notes).await,
+            Err(WriteError::Refused(Refused::Stale)) => {}
             Err(WriteError::Unavailable(error)) => return Err(error),
             Err(WriteError::Refused(error)) => {
                 tracing::warn!(%error, "failed to auto-approve service hosts");
@@ -107,6 +138,30 @@ async fn apply(
         }
     }
     Ok(())
+}
+
+/// Returns an audit entry for each full service in which nodes take the place of others.
+fn describe_replacements(view: &State, approvals: &AutoApprovals) -> Vec<AdminAction> {
+    let describe = |name: &ServiceName| {
+        let [old, new] = [&approvals.revoke, &approvals.approve].map(|decisions| {
+            let nodes = decisions.iter().filter(|(service, _)| service == name).filter_map(|(_, id)| view.node(*id));
+            nodes.map(|node| format!("node {} ({})", node.id, node.given_name)).collect::<Vec<_>>().join(", ")
+        });
+        (!old.is_empty() && !new.is_empty()).then(|| AdminAction {
+            action: "service.replace".into(),
+            subject: format!("service {name}"),
+            detail: format!("{new}, instead of {old}"),
+        })
+    };
+    approvals.service_versions.keys().filter(|name| is_full(view, name)).filter_map(describe).collect()
+}
+
+async fn audit(cluster: &Cluster, notes: Vec<AdminAction>) {
+    for note in notes {
+        if let Err(error) = cluster.submit(Origin::new("the leader", "the cluster").into(), Command::Note(note)).await {
+            tracing::warn!(%error, "cannot record the replacement of service hosts in the audit log");
+        }
+    }
 }
 
 /// Returns the next changes to write, and removes the services that need none from `pending`.
@@ -132,32 +187,6 @@ fn decide(view: &State, policies: &CompiledPolicies, pending: &mut BTreeSet<Serv
     Some(approvals)
 }
 
-/// A node's priority in a full service. Greater is better.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Availability {
-    NoAccess,
-    Offline,
-    Online,
-}
-
-impl Availability {
-    fn of(view: &State, node: NodeId) -> Self {
-        match view.authorized(node) {
-            None => Self::NoAccess,
-            Some(_) if view.is_online(node) => Self::Online,
-            Some(_) => Self::Offline,
-        }
-    }
-
-    /// Ranks a waiting node. One that is not ready for clients must not replace an offline host, which may still serve.
-    fn of_waiting(view: &State, service: &Service, node: NodeId) -> Self {
-        let is_ready = view.advertised_service(node, &service.name).is_some_and(|advertised| {
-            advertised.active && service.spec.ports.missing_from(&advertised.ports).next().is_none()
-        });
-        Self::of(view, node).min(if is_ready { Self::Online } else { Self::Offline })
-    }
-}
-
 /// Adds the changes that one service needs, and returns true if there are any.
 fn add_decisions(
     approvals: &mut AutoApprovals,
@@ -166,24 +195,15 @@ fn add_decisions(
     is_allowed: &dyn Fn(NodeId) -> bool,
 ) -> bool {
     let name = &service.name;
-    let advertisers =
-        |approval| view.service_advertisers(name).filter(move |id| view.host_approval(name, *id) == approval);
-    let (mut kept, mut revoke): (Vec<NodeId>, Vec<NodeId>) =
-        advertisers(Some(HostApproval::Auto)).partition(|id| is_allowed(*id));
+    let mut revoke: Vec<NodeId> =
+        advertisers(view, name, Some(HostApproval::Auto)).filter(|id| !is_allowed(*id)).collect();
     let room = (MAX_SERVICE_HOSTS + revoke.len()).saturating_sub(view.approved_hosts(name).count());
-    let mut approve: Vec<NodeId> = advertisers(None).filter(|id| is_allowed(*id)).collect();
+    let mut approve: Vec<NodeId> = advertisers(view, name, None).filter(|id| is_allowed(*id)).collect();
     if approve.len() > room {
-        let of_waiting = |id: &NodeId| Availability::of_waiting(view, service, *id);
-        let of_host = |id: &NodeId| Availability::of(view, *id);
-        approve.sort_by_cached_key(|id| Reverse(of_waiting(id)));
-        kept.sort_by_cached_key(|id| (of_host(id), view.node(*id).and_then(|node| node.last_seen)));
-        let mut replaced = 0;
-        for (new, old) in approve[room..].iter().zip(&kept).take_while(|(new, old)| of_waiting(new) > of_host(old)) {
-            tracing::info!(service = %name, %old, %new, "replacing an unavailable host of a full service");
-            revoke.push(*old);
-            replaced += 1;
-        }
-        let waiting = approve.drain(room + replaced..).filter(|id| of_host(id) == Availability::Online).count();
+        view.rank_waiting_hosts(service, &mut approve);
+        let replaced = view.hosts_replaced_by(service, &approve[room..], is_allowed);
+        let waiting = approve.drain(room + replaced.len()..).filter(|id| view.is_online(*id)).count();
+        revoke.extend(replaced);
         if waiting > 0 {
             tracing::warn!(service = %name, waiting, "service has reached its limit of hosts");
         }
@@ -335,6 +355,9 @@ mod tests {
         all_except([expired, offline]).await;
         connect(offline).await;
         all_except([expired, nodes[3]]).await;
+        let detail = format!("instead of node {} ", nodes[3]);
+        until(&cluster, |view| view.audit().any(|it| it.action == "service.replace" && it.detail.contains(&detail)))
+            .await;
     }
 
     #[tokio::test]

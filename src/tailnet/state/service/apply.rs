@@ -171,8 +171,8 @@ pub(crate) fn describe(txn: &Transaction, edit: &ServiceEdit) -> Option<AuditEve
         }
         ServiceEdit::Delete { name, .. } => event("service.delete", name, ""),
         ServiceEdit::DecideHost { name, node, decision } => {
-            let before = txn.record_before::<ServiceApprovals>(name).and_then(|all| all.get(node).copied());
-            if before == txn.host_approval(name, *node) {
+            let before = txn.record_before::<ServiceApprovals>(name).unwrap_or_default();
+            if before.get(node).copied() == txn.host_approval(name, *node) {
                 return None;
             }
             let action = match decision {
@@ -181,7 +181,14 @@ pub(crate) fn describe(txn: &Transaction, edit: &ServiceEdit) -> Option<AuditEve
                 HostDecision::Reset => "service.reset",
             };
             let host = Subject::node(txn, txn.node(*node)?.id);
-            event(action, name, &host.text).with("node", host)
+            match before.keys().find(|id| *id != node && txn.host_approval(name, **id).is_none()) {
+                Some(replaced) => {
+                    let replaced = Subject::node(txn, *replaced);
+                    let detail = format!("{}, instead of {}", host.text, replaced.text);
+                    event(action, name, &detail).with("node", host).with("replaced", replaced)
+                }
+                None => event(action, name, &host.text).with("node", host),
+            }
         }
         ServiceEdit::Rebalance { name } => {
             txn.service_routing(name).filter(|now| txn.record_before::<ServiceRoutings>(name).as_ref() != Some(now))?;

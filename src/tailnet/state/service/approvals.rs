@@ -20,10 +20,10 @@ pub(crate) fn decide(
         check_host(txn, node)?;
     }
     let approval = match decision {
-        HostDecision::Approve if !has_room_for(txn, name, node) => {
-            return Err(ServiceConflict::TooManyHosts(name.clone()).into());
+        HostDecision::Approve => {
+            make_room_for(txn, name, node)?;
+            Some(HostApproval::Manual)
         }
-        HostDecision::Approve => Some(HostApproval::Manual),
         HostDecision::Reject => Some(HostApproval::Rejected),
         HostDecision::Reset => txn.host_approval(name, node).filter(|approval| *approval == HostApproval::Auto),
     };
@@ -89,7 +89,18 @@ fn check_host(state: &State, id: NodeId) -> Result<(), Refused> {
     }
 }
 
-pub(crate) fn has_room_for(state: &State, name: &ServiceName, node: NodeId) -> bool {
+/// Makes room for a host that an admin approved. In a full service, the least available automatic host gives way.
+pub(crate) fn make_room_for(txn: &mut Transaction, name: &ServiceName, node: NodeId) -> Result<(), ServiceConflict> {
+    if has_room_for(txn, name, node) {
+        return Ok(());
+    }
+    let service = txn.service(name).filter(|_| txn.has_current_rules());
+    let replaced = service.and_then(|service| txn.automatic_hosts(service).first().copied());
+    revoke_automatic(txn, name, replaced.ok_or_else(|| ServiceConflict::TooManyHosts(name.clone()))?);
+    Ok(())
+}
+
+fn has_room_for(state: &State, name: &ServiceName, node: NodeId) -> bool {
     state.approved_hosts(name).filter(|other| *other != node).count() < MAX_SERVICE_HOSTS
 }
 

@@ -111,7 +111,7 @@ impl State {
         self.authorized(node).map_or(HostHealth::NoAccess, |host| self.health_of_approved(service, host))
     }
 
-    fn health_of_approved(&self, service: &Service, host: Authorized) -> HostHealth {
+    pub(super) fn health_of_approved(&self, service: &Service, host: Authorized) -> HostHealth {
         let node = host.id;
         match self.advertised_service(node, &service.name) {
             None => HostHealth::NotAdvertised,

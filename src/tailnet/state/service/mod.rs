@@ -17,6 +17,7 @@ mod host;
 pub(super) mod index;
 mod name;
 mod ports;
+mod replacement;
 mod routing;
 
 pub use advertisement::{AdvertisedService, Advertisement, MAX_ADVERTISED_PORTS, MAX_ADVERTISED_SERVICES};

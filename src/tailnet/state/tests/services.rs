@@ -535,3 +535,67 @@ fn decisions_follow_both_parties_through_the_trash() {
         }
     }
 }
+
+/// Returns a world in which the policy has approved the maximum number of hosts, and two other nodes are ready.
+fn with_full_service(format: u32) -> (World, Vec<NodeId>, [NodeId; 2]) {
+    let (mut world, mut hosts) = (World::with_format(super::settings(), format), Vec::new());
+    world.ok(put(WEB));
+    world.in_bulk(|world| {
+        for n in 0..u8::try_from(MAX_SERVICE_HOSTS).unwrap() + 2 {
+            let node = world.tagged_node(n);
+            world.ok(advertise(node, true));
+            world.open(node, 1);
+            world.auto_approve(node);
+            hosts.push(node);
+        }
+    });
+    let waiting = hosts.split_off(MAX_SERVICE_HOSTS).try_into().unwrap();
+    (world, hosts, waiting)
+}
+
+fn restore_node(node: NodeId) -> Command {
+    Command::Trash(quorumscale_state::trash::TrashEdit::Restore(vec![format!("node:{node}")]))
+}
+
+#[test]
+fn approval_by_an_admin_replaces_the_least_available_automatic_host() {
+    let (mut world, _, [manual, _]) = with_full_service(PREVIOUS_FORMAT);
+    assert_eq!(world.conflict(decide(manual, HostDecision::Approve)), ServiceConflict::TooManyHosts(name(WEB)));
+
+    let (mut world, hosts, [manual, other]) = with_full_service(COMMAND_FORMAT);
+    world.close(hosts[7], 1);
+    let entry = world.audited(decide(manual, HostDecision::Approve)).unwrap();
+    assert!(entry.contains(&format!("instead of node {} ", hosts[7])), "{entry}");
+    assert!(world.hosts().contains(&manual) && !world.hosts().contains(&hosts[7]));
+
+    world.ok(Command::DeleteNode { id: manual });
+    world.auto_approve(other);
+    world.close(hosts[9], 1);
+    world.edit(restore_node(manual)).unwrap();
+    assert_eq!(world.state.host_approval(WEB, manual), Some(HostApproval::Manual));
+    assert_eq!((world.state.host_approval(WEB, hosts[9]), world.hosts().len()), (None, MAX_SERVICE_HOSTS));
+}
+
+#[test]
+fn restore_is_refused_rather_than_dropping_an_approval() {
+    let (mut world, hosts, [other, _]) = with_full_service(COMMAND_FORMAT);
+    world.in_bulk(|world| hosts.iter().for_each(|node| _ = world.ok(decide(*node, HostDecision::Approve))));
+    world.ok(Command::DeleteNode { id: hosts[0] });
+    world.ok(decide(other, HostDecision::Approve));
+    let refusal = world.edit(restore_node(hosts[0])).unwrap_err().to_string();
+    assert!(refusal.contains("svc:web already has the maximum"), "{refusal}");
+    assert!(world.state.node(hosts[0]).is_none());
+}
+
+#[test]
+fn hung_host_gives_way_but_a_draining_one_only_if_no_host_is_serving() {
+    let (mut world, hosts, waiting) = with_full_service(COMMAND_FORMAT);
+    let replaced =
+        |world: &World| world.state.hosts_replaced_by(world.state.service(WEB).unwrap(), &waiting, &|_| true);
+    world.ok(advertise(hosts[3], false));
+    assert!(replaced(&world).is_empty());
+    world.ok(Command::Probed(vec![Probe { session: session(hosts[5], 1), answered: false }]));
+    assert_eq!(replaced(&world), [hosts[5]]);
+    world.in_bulk(|world| hosts.iter().for_each(|node| _ = world.ok(advertise(*node, false))));
+    assert_eq!(replaced(&world), [hosts[5], hosts[0]]);
+}

@@ -6,7 +6,7 @@
 use super::{Deleted, TrashItem, items};
 use crate::apply::Transaction;
 use crate::table::{Nodes, TrashItems};
-use crate::{HostApproval, NodeId, ServiceName, State, service};
+use crate::{HostApproval, NodeId, Refused, ServiceName, State, service};
 
 /// Replaces the contents of the items for which `change` returns new ones.
 fn rewrite(txn: &mut Transaction, change: &mut dyn FnMut(&Deleted) -> Option<Deleted>) {
@@ -50,8 +50,12 @@ pub(crate) fn follow_owner(txn: &mut Transaction, node: NodeId) {
     });
 }
 
-pub(super) fn restore_all(txn: &mut Transaction, service: &ServiceName, hosts: &[(NodeId, HostApproval)]) {
-    hosts.iter().for_each(|(node, approval)| restore(txn, service, *node, *approval));
+pub(super) fn restore_all(
+    txn: &mut Transaction,
+    service: &ServiceName,
+    hosts: &[(NodeId, HostApproval)],
+) -> Result<(), Refused> {
+    hosts.iter().try_for_each(|(node, approval)| restore(txn, service, *node, *approval))?;
     let hosts: service::Approvals = hosts.iter().copied().collect();
     rewrite(txn, &mut |content| {
         let Deleted::Node(deleted) = content else { return None };
@@ -59,17 +63,25 @@ pub(super) fn restore_all(txn: &mut Transaction, service: &ServiceName, hosts: &
         deleted.approvals.push((service.clone(), approval));
         Some(Deleted::Node(deleted))
     });
+    Ok(())
 }
 
 /// Restores an admin's decision. The policy's approvals are evaluated again.
-pub(super) fn restore(txn: &mut Transaction, name: &ServiceName, id: NodeId, approval: HostApproval) {
-    let Some(node) = txn.node(id).filter(|_| txn.service(name).is_some()) else { return };
-    let applies = match approval {
-        HostApproval::Auto => false,
-        HostApproval::Rejected => true,
-        _ => node.can_host_services() && service::approvals::has_room_for(txn, name, id),
-    };
-    if applies {
-        service::approvals::set_approval(txn, name, id, Some(approval));
+pub(super) fn restore(
+    txn: &mut Transaction,
+    name: &ServiceName,
+    id: NodeId,
+    approval: HostApproval,
+) -> Result<(), Refused> {
+    let Some(node) = txn.node(id).filter(|_| txn.service(name).is_some()) else { return Ok(()) };
+    match approval {
+        HostApproval::Rejected => {}
+        HostApproval::Manual if node.can_host_services() => match service::approvals::make_room_for(txn, name, id) {
+            Err(_) if !txn.has_current_rules() => return Ok(()),
+            result => result?,
+        },
+        HostApproval::Manual | HostApproval::Auto => return Ok(()),
     }
+    service::approvals::set_approval(txn, name, id, Some(approval));
+    Ok(())
 }

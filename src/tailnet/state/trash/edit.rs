@@ -172,8 +172,7 @@ fn restore_item(txn: &mut Transaction, TrashItem { content, deleted: time, .. }:
             }
             service::apply::check_name(txn, &service.name)?;
             txn.put::<Services>(service.name.clone(), Service { version: txn.serial(), ..service.clone() });
-            decisions::restore_all(txn, &service.name, approvals);
-            Ok(())
+            decisions::restore_all(txn, &service.name, approvals)
         }
     }
 }
@@ -233,7 +232,7 @@ fn restore_node(txn: &mut Transaction, deleted: &DeletedNode) -> Result<(), Refu
     if let Some(signature) = signature.as_ref().filter(|signature| txn.trusts_signer_of(signature)) {
         txn.put::<NodeSignatures>(id, signature.clone());
     }
-    approvals.iter().for_each(|(name, approval)| decisions::restore(txn, name, id, *approval));
+    approvals.iter().try_for_each(|(name, approval)| decisions::restore(txn, name, id, *approval))?;
     let checks = txn.tables.ssh_approvals.clone();
     checks.range((id, NodeId(0))..=(id, NodeId(u64::MAX))).for_each(|(key, _)| txn.delete::<SshApprovals>(key));
     Ok(())

@@ -112,6 +112,7 @@ pub(super) fn general(action: &str) -> Option<&'static str> {
         "service.rebalance" => "{actor} rebalanced the clients of {subject}",
         "service.reject" => "{actor} rejected a host of {subject}",
         "service.rename" => "{actor} renamed the service {subject}",
+        "service.replace" => "{actor} replaced hosts of {subject}",
         "service.reset" => "{actor} reset the approval to host {subject}",
         "service.update" => "{actor} edited the service {subject}",
         "settings.set" => "{actor} changed {subject}",

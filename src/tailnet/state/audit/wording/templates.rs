@@ -139,7 +139,10 @@ fn candidates(action: &str) -> &'static [&'static str] {
         "node.wireguard" => &["{actor} saved the WireGuard peer {subject} for {owner}"],
         "policy.rollback" => &["{actor} restored version {version} of the access policy as {subject}"],
         "preauthkey.create" => &["{phrase} for {owner}"],
-        "service.approve" => &["{actor} approved {node} as a host of {subject}"],
+        "service.approve" => &[
+            "{actor} approved {node} as a host of {subject} instead of {replaced}",
+            "{actor} approved {node} as a host of {subject}",
+        ],
         "service.reject" => &["{actor} rejected {node} as a host of {subject}"],
         "service.rename" => &["{phrase} to {name}"],
         "service.reset" => &["{phrase} for {node}"],
