@@ -250,8 +250,9 @@ fn is_exit(route: &IpNet) -> bool {
 }
 
 /// Selects the router for a route among those with one of `tags`. Prefers responsive routers, then online ones, then the
-/// primary router, then the lowest ID. An expired router is the last choice, so that the route's traffic doesn't leave
-/// the tailnet.
+/// primary router, then the one whose last failure is the oldest, then the lowest ID. A router that recovers therefore
+/// doesn't take the route back. An expired router is the last choice, so that the route's traffic doesn't leave the
+/// tailnet.
 fn first_router(state: &State, route: IpNet, tags: &[Tag]) -> Option<NodeId> {
     let may_route = |node: &Node| matches!(state.authorize_applied(node), Ok(_) | Err(Denied::Expired));
     let routers = state
@@ -260,7 +261,8 @@ fn first_router(state: &State, route: IpNet, tags: &[Tag]) -> Option<NodeId> {
         .filter(|node| node.owner.has_any_tag(tags) && may_route(node));
     let primary = state.primary_router(route);
     let rank = |node: &Arc<Node>| {
-        (node.expired, !state.is_reached(node.id), !state.is_shown_online(node), primary != Some(node.id), node.id)
+        let health = (node.expired, !state.is_reached(node.id), !state.is_shown_online(node));
+        (health, primary != Some(node.id), node.last_failure, node.id)
     };
     routers.min_by_key(|node| rank(node)).map(|node| node.id)
 }

@@ -59,14 +59,23 @@ async fn via_route_leaves_an_expired_router() {
 }
 
 #[tokio::test]
-async fn via_route_follows_probes() {
+async fn via_route_follows_probes_without_failback() {
     let (tailnet, _streams) = with_via_routers().await;
     let (mut client, mut view) = (tailnet.open(LAPTOP).await, ClientView::default());
     wait_for_router(&mut client, &mut view, FIRST).await;
-    let session = tailnet.cluster.view().sessions_of(FIRST).next().unwrap();
-    for (answered, router) in [(false, SECOND), (true, FIRST)] {
+    let probed = async |node, answered| {
+        let session = tailnet.cluster.view().sessions_of(node).next().unwrap();
         tailnet.write(Command::Probed(vec![Probe { session, answered }])).await;
-        wait_for_router(&mut client, &mut view, router).await;
+    };
+    for (failing, standby) in [(FIRST, SECOND), (SECOND, FIRST), (FIRST, SECOND)] {
+        probed(failing, false).await;
+        wait_for_router(&mut client, &mut view, standby).await;
+        probed(failing, true).await;
+        // A new stream's first message shows the current choice.
+        (client, view) = (tailnet.open(LAPTOP).await, ClientView::default());
+        view.apply(&client.next().await);
+        let routes = view.peers[&standby.0]["AllowedIPs"].as_array().unwrap();
+        assert!(routes.contains(&ROUTE.into()), "node {failing} took the route back");
     }
 }
 

@@ -146,6 +146,7 @@ pub(crate) fn create(
         idle_since: options.ephemeral.then(|| first_poll_due(txn)),
         approved_routes: BTreeSet::new(),
         silent_in: None,
+        last_failure: 0,
         version: txn.index(),
         wireguard: None,
         ingress: false,

@@ -158,7 +158,9 @@ pub(crate) fn probed(txn: &mut Transaction, probes: &[Probe]) -> Outcome {
             true if node.silent_in == Some(session) => None,
             _ => continue,
         };
-        txn.edit_node(session.node, |node| node.silent_in = silent_in)?;
+        let is_new_failure = !answered && node.silent_in != silent_in && txn.has_current_rules();
+        let last_failure = if is_new_failure { txn.serial() } else { node.last_failure };
+        txn.edit_node(session.node, |node| (node.silent_in, node.last_failure) = (silent_in, last_failure))?;
     }
     Ok(Done::Nothing)
 }
