@@ -126,6 +126,16 @@ async fn router_recovers_while_probing_is_disabled() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn router_recovers_after_its_standby_is_removed() {
+    recovers_after("nodes delete -i second --force").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn former_router_recovers() {
+    recovers_after("nodes approve-routes -i first --routes=").await;
+}
+
+/// Checks that a router's mark is cleared, although `command` has ended its failover while it was hung.
+async fn recovers_after(command: &str) {
     let cluster = Cluster::start(1).await;
     let (key, first, second) = (cluster.key_of_new_user("alice"), Tailscaled::start().await, Tailscaled::start().await);
     for (router, name, key) in [(&first, "first", key), (&second, "second", cluster.key_of_new_user("bob"))] {
@@ -136,17 +146,17 @@ async fn router_recovers_after_its_standby_is_removed() {
     let bearer = format!("Bearer {}", cluster.cli(1, "apikeys create"));
     let headers = [("Accept", "application/json"), ("authorization", bearer.as_str())];
     let is_unhealthy = || {
-        let url = format!("http://{}:9090/debug/routes", cluster.address(1));
+        let url = format!("http://{}:9090/debug/nodestore", cluster.address(1));
         let get = request("GET", &url, &headers, b"");
         let reply = tokio::task::block_in_place(|| tokio::runtime::Handle::current().block_on(get)).unwrap();
         let page: serde_json::Value = serde_json::from_str(&reply.body).unwrap();
-        assert!(page["available_routes"]["1"].is_array(), "the first router should stay online: {page}");
-        page["unhealthy_nodes"].is_array()
+        assert_eq!(page["1"]["IsOnline"], true, "the first router should stay online: {page}");
+        page["1"]["Unhealthy"] == true
     };
     first.freeze();
     eventually("the first router is marked", FAILOVER_TIMEOUT, is_unhealthy).await;
 
-    cluster.cli(1, "nodes delete -i second --force");
+    cluster.cli(1, command);
     // A probe that was sent while there was a standby must not be the one that gets the router's response.
     tokio::time::sleep(PROBE_ROUNDS).await;
     first.thaw();

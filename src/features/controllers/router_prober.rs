@@ -16,9 +16,10 @@
 //!
 //! With probing disabled, marked nodes are still pinged until they respond. Otherwise a mark would last as long as the
 //! session, because nothing else clears one that an earlier probe or an earlier leader has set. For the same reason, a
-//! marked router is still pinged after it loses its standby.
+//! marked node is still pinged after it loses its standby, its routes or its services.
 
-use futures::future::join_all;
+use futures::FutureExt;
+use futures::stream::{FuturesUnordered, StreamExt};
 use quorumscale_cluster::Cluster;
 use quorumscale_config::RouterProbing;
 use quorumscale_netmap::Hub;
@@ -38,44 +39,43 @@ const RECOVERY_TIMEOUT: Duration = Duration::from_secs(10);
 pub async fn run(cluster: Cluster, hub: Hub, probing: Option<RouterProbing>, stop: CancellationToken) {
     let mut round = tokio::time::interval(probing.map_or(RECOVERY_INTERVAL, |probing| probing.interval));
     round.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let timeout = probing.map_or(RECOVERY_TIMEOUT, |probing| probing.timeout);
+    let hub = &hub;
+    let ping = |node| async move { (node, hub.probe(node, timeout).await) };
+    // A restart of this task must not forget the marks of former routers.
+    let mut watched: BTreeSet<NodeId> = cluster.view().sessions().map(|session| session.node).collect();
+    // Each node has its own ping, so that a hung one doesn't delay the others' results.
+    let (mut pings, mut pinging) = (FuturesUnordered::new(), BTreeSet::new());
     loop {
         tokio::select! {
-            _ = round.tick() => {}
+            biased;
             () = stop.cancelled() => return,
-        }
-        match probing {
-            Some(probing) => probe_all(&cluster, &hub, probing.timeout).await,
-            None => recover_marked(&cluster, &hub).await,
+            Some(first) = pings.next() => {
+                // Routers that fail together are reported together, so that a route doesn't move between them.
+                let others = std::iter::from_fn(|| pings.next().now_or_never().flatten());
+                let (nodes, probes): (Vec<_>, Vec<_>) = std::iter::once(first).chain(others).unzip();
+                nodes.iter().for_each(|node| _ = pinging.remove(node));
+                let changes = changed_results(&cluster.view(), probes, probing.is_some());
+                if !changes.is_empty() {
+                    report(&cluster, changes).await;
+                }
+            }
+            _ = round.tick() => {
+                let view = cluster.view();
+                let is_marked = |node: &NodeId| marked_session(&view, *node).is_some();
+                watched.retain(is_marked);
+                watched.extend(probed_nodes(&view));
+                let due = watched.iter().copied().filter(|node| probing.is_some() || is_marked(node));
+                pings.extend(due.filter(|node| pinging.insert(*node)).map(ping));
+            }
         }
     }
 }
 
-async fn probe_all(cluster: &Cluster, hub: &Hub, timeout: Duration) {
-    let nodes = probed_nodes(&cluster.view());
-    let outcomes = join_all(nodes.into_iter().map(|node| hub.probe(node, timeout))).await;
-    let view = cluster.view();
-    let is_silent = |session: SessionId| marked_session(&view, session.node) == Some(session);
-    let is_change = |probe: &Probe| probe.answered == is_silent(probe.session);
-    let probes: Vec<_> = outcomes.into_iter().flatten().filter(is_change).collect();
-    if !probes.is_empty() {
-        report(cluster, probes).await;
-    }
-}
-
-/// Clears the marks of the nodes that respond. Each response is reported at once: after waiting for a hung node, it
-/// could clear a mark that was set in the meantime.
-async fn recover_marked(cluster: &Cluster, hub: &Hub) {
-    let marked: Vec<_> = {
-        let view = cluster.view();
-        probed_nodes(&view).into_iter().filter_map(|node| marked_session(&view, node)).collect()
-    };
-    join_all(marked.into_iter().map(|session| async move {
-        let probe = hub.probe(session.node, RECOVERY_TIMEOUT).await;
-        if let Some(probe) = probe.filter(|probe| probe.answered && probe.session == session) {
-            report(cluster, vec![probe]).await;
-        }
-    }))
-    .await;
+/// Returns the results that clear a mark, and with `may_mark` those that set one.
+fn changed_results(view: &State, probes: Vec<Option<Probe>>, may_mark: bool) -> Vec<Probe> {
+    let is_change = |probe: &Probe| probe.answered == (marked_session(view, probe.session.node) == Some(probe.session));
+    probes.into_iter().flatten().filter(|probe| (may_mark || probe.answered) && is_change(probe)).collect()
 }
 
 /// Returns the nodes that can fail over, and the marked routers that have since lost their standby. Without a ping,
