@@ -93,6 +93,7 @@ use quorumscale_util::live::Live;
 use quorumscale_util::opaque::Opaque;
 use quorumscale_util::sensitive::Sensitive;
 use replica::Replica;
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, OnceLock};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -211,7 +212,21 @@ impl Cluster {
     /// Applies a command like [`Cluster::write`], in this handle's tailnet and as its caller. The context may carry an
     /// `Idempotency-Key`, and the command is added to the audit log if the context has an origin.
     pub fn submit(&self, ctx: WriteContext, command: Command) -> BoxFuture<'_, Result<Done, WriteError>> {
-        self.send(self.envelope(&ctx, command), ctx)
+        let write = self.send(self.envelope(&ctx, command), ctx);
+        let Some(scope) = &self.scope else { return write };
+        Box::pin(async move {
+            let result = write.await;
+            if matches!(result, Err(WriteError::Unavailable(_))) {
+                scope.has_failed_write.store(true, Ordering::Relaxed);
+            }
+            result
+        })
+    }
+
+    /// Returns true if the cluster did not take a write of this hosted tailnet since the last call. A task may be
+    /// waiting to retry that write.
+    pub fn take_failed_write(&self) -> bool {
+        self.scope.as_ref().is_some_and(|scope| scope.has_failed_write.swap(false, Ordering::Relaxed))
     }
 
     fn send(&self, envelope: Envelope, ctx: WriteContext) -> BoxFuture<'_, Result<Done, WriteError>> {

@@ -10,7 +10,7 @@ use quorumscale_state::tailnets::AcrossTailnets;
 use quorumscale_state::{Batch, Change, Row, State, TailnetId};
 use quorumscale_util::work::Account;
 use std::collections::{BTreeMap, HashMap};
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
 use tokio::sync::{Semaphore, broadcast, watch};
@@ -40,6 +40,7 @@ pub(crate) struct Scope {
     pub applied: watch::Sender<u64>,
     pub in_flight: Semaphore,
     pub clients: AtomicU64,
+    pub has_failed_write: AtomicBool,
     pub notes: Notes,
     pub account: Arc<Account>,
 }
@@ -74,6 +75,7 @@ impl HostedFeeds {
                 applied: watch::Sender::new(0),
                 in_flight: Semaphore::new(IN_FLIGHT),
                 clients: AtomicU64::new(0),
+                has_failed_write: AtomicBool::new(false),
                 notes: Notes::default(),
                 account: self.ledger.account(id),
             });

@@ -127,8 +127,9 @@ impl Sites {
         let mut running = self.running();
         running.retain(|id, (site, last_use)| {
             view.hosted(*id).is_some_and(|state| {
-                // Some tasks clean up after their work has left the state, so that work counts as a use.
-                if is_leader && state.has_background_work() {
+                // Some tasks clean up after their work has left the state, so that work counts as a use. So does
+                // a failed write, which its task will retry.
+                if site.control.cluster.take_failed_write() || is_leader && state.has_background_work() {
                     *last_use = Instant::now();
                 }
                 last_use.elapsed() < IDLE || site.is_busy()

@@ -139,3 +139,16 @@ async fn advertised_routes_stay_within_the_storage_quota() {
     assert!((512 << 10..1 << 20).contains(&stored), "{stored}");
     assert!(view.nodes().all(|node| node.hostinfo.ipn_version == "1.104.4"), "only the routes should be ignored");
 }
+
+#[tokio::test]
+async fn failed_write_counts_as_a_use_of_its_tailnet() {
+    let host = Host::new();
+    let (acme, other) = (host.create("acme").await.world.cluster, host.create("other").await.world.cluster);
+    let note = |detail| {
+        let (action, subject) = ("backup.take".into(), String::new());
+        quorumscale_state::Command::Note(quorumscale_state::AdminAction { action, subject, detail })
+    };
+    other.write(note(String::new())).await.unwrap();
+    acme.write(note("x".repeat(32 << 20))).await.unwrap_err();
+    assert_eq!([&other, &acme, &acme].map(|cluster| cluster.take_failed_write()), [false, true, false]);
+}
