@@ -173,6 +173,7 @@ struct Inner {
     updates: Arc<UpdateScheduler>,
     pings: PendingPings,
     c2n: PendingRequests,
+    recorder_holds: held_recorders::RecorderHolds,
     /// The number of live [`MapStream`]s, including those that have ended but have not been dropped.
     bodies: watch::Sender<usize>,
     /// Needed because a stream may be dropped outside the runtime.
@@ -306,6 +307,7 @@ impl Hub {
             updates: updates.clone(),
             pings: PendingPings::default(),
             c2n: PendingRequests::default(),
+            recorder_holds: Default::default(),
             bodies: watch::Sender::new(0),
             runtime: tokio::runtime::Handle::current(),
             cluster: cluster.clone(),
@@ -419,6 +421,7 @@ async fn trim_caches(inner: Arc<Inner>) {
         inner.policies.forget_replaced(changed + DELAY / 2);
         inner.renderer.trim(&inner.cluster.view());
         inner.registry.shrink();
+        inner.recorder_holds.trim();
     }
 }
 

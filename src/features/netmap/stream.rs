@@ -2,6 +2,7 @@
 
 use super::client_activity::{ClientActivity, Redial};
 use super::full_map_limiter::{FullMapPermit, MapTransfer};
+use super::held_recorders::StreamHold;
 use super::mailbox::StreamEnd;
 use super::meters::METERS;
 use super::priority::Priority;
@@ -22,7 +23,6 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep_until};
-use tokio_util::task::AbortOnDropHandle;
 
 /// Small chunks are coalesced up to this size, to avoid sending an HTTP/2 frame for each. Larger ones aren't worth
 /// copying.
@@ -58,8 +58,7 @@ struct Stream {
     is_last: bool,
     /// The time of the last clock correction for which the full map was repeated.
     repeated_for: Time,
-    /// Runs while the client keeps its earlier recorders.
-    recorder_watch: Option<AbortOnDropHandle<()>>,
+    recorder_hold: Option<Box<StreamHold>>,
 }
 
 /// Returns the messages of a stream whose session is open.
@@ -88,7 +87,7 @@ pub(super) fn stream(
         timer: None,
         is_last: false,
         repeated_for: Time::default(),
-        recorder_watch: None,
+        recorder_hold: None,
     };
     // A sparse map needs no permit: it is small, and includes few of the clients that are still connecting.
     let is_sparse = stream.inner.renderer.is_sparse(&stream.inner.cluster.view(), stream.session.stream.node);
@@ -161,10 +160,18 @@ impl Stream {
         self.session.mailbox.take();
         let view = self.inner.cluster.view();
         crashes::inject("map", |name| view.node(self.session.stream.node).is_some_and(|node| node.given_name == name));
-        let renderer = &self.inner.renderer;
-        let Some((map, mut sent)) = renderer.full_map(&view, self.session.stream.node, self.options) else {
-            return false;
+        let (renderer, node) = (&self.inner.renderer, self.session.stream.node);
+        let held = self.inner.recorder_holds.get(node);
+        let was_held = held.is_some();
+        let rendered = match held {
+            Some(held) => renderer.full_map_holding(&view, node, self.options, held),
+            None => renderer.full_map(&view, node, self.options),
         };
+        let Some((map, mut sent)) = rendered else { return false };
+        self.inner.follow_recorders(&mut self.recorder_hold, &sent);
+        if was_held && self.recorder_hold.is_none() {
+            self.inner.forget_recorders(node);
+        }
         self.session.mailbox.record_full_map(view.index());
         self.session.mailbox.set_known_users(std::mem::take(&mut sent.users));
         self.tailnet_lock.record_full_map(&view);
@@ -267,12 +274,7 @@ impl Stream {
                 sent.recorders = Recorders::Released;
             }
             let delta = self.inner.renderer.delta(&view, self.options, &changes, sent);
-            if sent.recorders != Recorders::Held {
-                self.recorder_watch = None;
-            } else if self.recorder_watch.is_none() {
-                let watch = self.inner.clone().release_recorders_when_idle(self.session.stream.node);
-                self.recorder_watch = Some(AbortOnDropHandle::new(boxed::spawn(watch)));
-            }
+            self.inner.follow_recorders(&mut self.recorder_hold, sent);
             self.session.mailbox.set_known_users(std::mem::take(&mut sent.users));
             if changes.everything || had_access != sent.own.access.is_granted() {
                 self.tailnet_lock.record_full_map(&view);

@@ -4,6 +4,7 @@
 //! replicated state. These are the ones that concern the stream itself.
 
 use super::c2n::MAX_RESPONSE;
+use super::render::RecorderLists;
 use super::{Hub, Inner};
 use base64::prelude::{BASE64_STANDARD, Engine};
 use bytes::Bytes;
@@ -21,6 +22,7 @@ use std::sync::Arc;
 pub(super) enum StreamCall {
     C2nResponse { name: String, machine: MachineKey, base64: String },
     LockHead { node: NodeId, head: Option<AumHash> },
+    HoldRecorders { node: NodeId, lists: Option<RecorderLists> },
     ReleaseRecorders { node: NodeId },
     PingResponse { name: String, machine: MachineKey },
 }
@@ -40,6 +42,10 @@ pub(super) fn serve(inner: &Arc<Inner>) {
                 inner.c2n.respond(&name, &machine, BASE64_STANDARD.decode(base64).ok()?.into())
             }
             StreamCall::LockHead { node, head } => inner.record_lock_head(node, head),
+            StreamCall::HoldRecorders { node, lists } => {
+                inner.recorder_holds.set(node, lists);
+                true
+            }
             StreamCall::ReleaseRecorders { node } => inner.release_recorders(node),
             StreamCall::PingResponse { name, machine } => inner.pings.answered(&name, &machine),
         })

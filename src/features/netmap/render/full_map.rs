@@ -7,7 +7,7 @@ use super::peer_blocks::{IDS, PeerBlock};
 use super::peer_list::{PeerList, PeerListContext};
 use super::profile::{owner, profile, tagged_profile};
 use super::sent_state::{SentState, TaggedPeer, fingerprint, visibility_fingerprint};
-use super::{Json, MessageDraft, RenderContext, Renderer, StreamOptions, sparse_blocks, ssh_json};
+use super::{Json, MessageDraft, RecorderLists, RenderContext, Renderer, StreamOptions, sparse_blocks, ssh_json};
 use crate::idset::IdSet;
 use crate::lock;
 use quorumscale_state::{Node, NodeId, State, UserId};
@@ -55,6 +55,21 @@ impl Renderer {
     /// Renders a node's full map. Returns `None` if the node doesn't exist or clients would reject its name.
     pub fn full_map(&self, state: &State, viewer: NodeId, options: StreamOptions) -> Option<(MessageDraft, SentState)> {
         let (message, peers, sent) = self.full_message(state, viewer, options, 0)?;
+        Some((MessageDraft::full(&message, peers), sent))
+    }
+
+    /// Like [`Self::full_map`], for a client that was allowed to keep its recorders before it reconnected.
+    pub fn full_map_holding(
+        &self,
+        state: &State,
+        viewer: NodeId,
+        options: StreamOptions,
+        held: RecorderLists,
+    ) -> Option<(MessageDraft, SentState)> {
+        let (mut message, peers, mut sent) = self.full_message(state, viewer, options, 0)?;
+        (sent.ssh, sent.recorders) =
+            super::recorders::hold(state, &sent.own.node, options.cap_ver, || held, sent.ssh.clone());
+        message.ssh = Some(ssh_json(&sent.ssh));
         Some((MessageDraft::full(&message, peers), sent))
     }
 

@@ -28,7 +28,7 @@ pub use profile::{own_profile, profile};
 
 pub(super) use delta::Delta;
 pub(super) use frame_cache::MessageDraft;
-pub(super) use recorders::Recorders;
+pub(super) use recorders::{RecorderLists, Recorders};
 pub(super) use sent_state::SentState;
 
 use super::derpmap::DerpMapCache;

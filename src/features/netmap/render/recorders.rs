@@ -6,8 +6,9 @@
 use super::sent_state::{SentState, same};
 use quorumscale_state::{Node, State};
 use quorumscale_tailcfg::CapVer;
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
+use std::hash::{DefaultHasher, Hasher};
 use std::net::SocketAddr;
 use std::sync::Arc;
 
@@ -24,39 +25,81 @@ pub enum Recorders {
     Released,
 }
 
+/// The recorders that a client has for each rule, without the rules' long lists of sources.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct RecorderLists(Vec<RuleRecorders>);
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+struct RuleRecorders {
+    position: usize,
+    /// The digests of the rule's fields.
+    users: u64,
+    principals: u64,
+    recorders: Vec<SocketAddr>,
+}
+
+impl RecorderLists {
+    pub fn of(ssh_policy: &str) -> Self {
+        let policy: Value = serde_json::from_str(ssh_policy).unwrap_or_default();
+        let rules = policy["rules"].as_array().into_iter().flatten().enumerate();
+        Self(rules.filter_map(|(position, rule)| RuleRecorders::of(position, rule)).collect())
+    }
+
+    /// Returns the list that was sent for a rule. Rules come and go with their sources, so the position only breaks ties.
+    fn earlier(&self, rule: &RuleRecorders) -> Option<Vec<SocketAddr>> {
+        let similar = self.0.iter().filter(|old| old.users == rule.users);
+        let closest = similar.min_by_key(|old| (old.principals != rule.principals, old.position != rule.position));
+        closest.map(|old| old.recorders.clone())
+    }
+}
+
+impl RuleRecorders {
+    fn of(position: usize, rule: &Value) -> Option<Self> {
+        // The hasher has fixed keys, because other replicas compare the results.
+        let digest = |field: &str| {
+            let mut hasher = DefaultHasher::new();
+            hasher.write(rule[field].to_string().as_bytes());
+            hasher.finish()
+        };
+        let recorders = list(rule)?;
+        Some(Self { position, users: digest("sshUsers"), principals: digest("principals"), recorders })
+    }
+}
+
 /// Returns the SSH policy to send in place of `new`, and whether it has earlier recorders.
 pub fn keep(state: &State, viewer: &Node, version: CapVer, sent: &SentState, new: Arc<str>) -> (Arc<str>, Recorders) {
-    let is_affected = sent.recorders != Recorders::Released
-        && version > LAST_WITHOUT_RECHECK
-        && !same(&sent.ssh, &new)
-        && new.contains(r#""recorders""#)
-        && viewer.hostinfo.runs_ssh();
-    match is_affected.then(|| with_earlier_lists(state, &sent.ssh, &new)).flatten() {
+    if sent.recorders == Recorders::Released || same(&sent.ssh, &new) {
+        return (new, Recorders::Current);
+    }
+    hold(state, viewer, version, || RecorderLists::of(&sent.ssh), new)
+}
+
+/// Like [`keep`], for a client that has the `earlier` lists.
+pub fn hold(
+    state: &State,
+    viewer: &Node,
+    version: CapVer,
+    earlier: impl FnOnce() -> RecorderLists,
+    new: Arc<str>,
+) -> (Arc<str>, Recorders) {
+    let is_affected = version > LAST_WITHOUT_RECHECK && new.contains(r#""recorders""#) && viewer.hostinfo.runs_ssh();
+    match is_affected.then(|| with_earlier_lists(state, &earlier(), &new)).flatten() {
         Some(held) => (held.into(), Recorders::Held),
         None => (new, Recorders::Current),
     }
 }
 
 /// Returns `None` if no list is both different and safe to keep.
-fn with_earlier_lists(state: &State, sent: &str, new: &str) -> Option<String> {
-    let (sent, mut policy): (Value, Value) = (serde_json::from_str(sent).ok()?, serde_json::from_str(new).ok()?);
-    let (earlier, mut is_held) = (sent["rules"].as_array()?, false);
+fn with_earlier_lists(state: &State, earlier: &RecorderLists, new: &str) -> Option<String> {
+    let (mut policy, mut is_held) = (serde_json::from_str::<Value>(new).ok()?, false);
     for (position, rule) in policy["rules"].as_array_mut()?.iter_mut().enumerate() {
-        let Some(current) = list(rule) else { continue };
-        let held = earlier_list(earlier, position, rule);
-        if let Some(held) = held.and_then(|held| reorder(state, held, &current)).filter(|held| *held != current) {
+        let Some(current) = RuleRecorders::of(position, rule) else { continue };
+        let held = earlier.earlier(&current).and_then(|held| reorder(state, held, &current.recorders));
+        if let Some(held) = held.filter(|held| *held != current.recorders) {
             (rule["action"]["recorders"], is_held) = (json!(held), true);
         }
     }
     is_held.then(|| policy.to_string())
-}
-
-/// Returns the list that was sent for a rule. Rules come and go with their sources, so the position only breaks ties.
-fn earlier_list(earlier: &[Value], position: usize, rule: &Value) -> Option<Vec<SocketAddr>> {
-    let similar = earlier.iter().enumerate().filter(|(_, old)| old["sshUsers"] == rule["sshUsers"]);
-    let ranked = similar
-        .filter_map(|(index, old)| Some(((old["principals"] != rule["principals"], index != position), list(old)?)));
-    ranked.min_by_key(|(rank, _)| *rank).map(|(_, held)| held)
 }
 
 fn list(rule: &Value) -> Option<Vec<SocketAddr>> {
@@ -84,9 +127,11 @@ mod tests {
         };
         let (one, two) = ("100.64.0.8:80", "100.64.0.9:80");
         let earlier = [rule("100.64.0.1", &[one]), rule("100.64.0.2", &[one, two])];
+        let lists = RecorderLists::of(&json!({"rules": earlier}).to_string());
+        let earlier_list = |position, rule: &Value| lists.earlier(&RuleRecorders::of(position, rule).unwrap());
         for position in 0..3 {
-            assert_eq!(earlier_list(&earlier, position, &earlier[1]), list(&earlier[1]), "{position}");
+            assert_eq!(earlier_list(position, &earlier[1]), list(&earlier[1]), "{position}");
         }
-        assert_eq!(earlier_list(&earlier, 1, &rule("100.64.0.3", &[two])), list(&earlier[1]));
+        assert_eq!(earlier_list(1, &rule("100.64.0.3", &[two])), list(&earlier[1]));
     }
 }

@@ -1,6 +1,7 @@
 //! A change of recorders waits for a client's SSH sessions, as long as no recording is lost or leaked.
 
 use super::*;
+use crate::stream_calls::StreamCall;
 
 const POLICY: &str = r#"{
   "tagOwners": {"tag:server": [], "tag:recorder": [], "tag:other": []},
@@ -120,4 +121,28 @@ async fn older_client_gets_a_new_recorder_at_once() {
     let mut server = Server::start(142).await;
     let ([first, second], third) = (server.recorders, server.tailnet.node_of(tags("tag:recorder"), "three").await);
     assert_eq!(server.next_event().await, Event::Recorders(server.addresses(&[third, second, first])));
+}
+
+#[tokio::test]
+async fn recorders_are_kept_across_a_reconnect_until_they_are_released() {
+    for is_other_replica in [false, true] {
+        let mut server = Server::start(152).await;
+        let ([first, second], third) = (server.recorders, server.tailnet.node_of(tags("tag:recorder"), "three").await);
+        assert!(matches!(server.next_event().await, Event::Request(_)));
+        if is_other_replica {
+            let (node, cluster, holds) = (server.id, &server.tailnet.cluster, &server.tailnet.hub.inner.recorder_holds);
+            let call = StreamCall::HoldRecorders { node, lists: holds.get(node) };
+            holds.set(node, None);
+            assert_eq!(cluster.call(cluster.id(), &call).await, Ok(true));
+        }
+        let options = StreamOptions::new(CapVer(152));
+        server.client = server.tailnet.open_with(server.id, options).await;
+        assert_eq!(server.next_event().await, Event::Recorders(server.addresses(&[second, first])));
+
+        let current = Event::Recorders(server.addresses(&[third, second, first]));
+        server.report_sessions(0).await;
+        assert_eq!(server.next_event().await, current);
+        server.client = server.tailnet.open_with(server.id, options).await;
+        assert_eq!(server.next_event().await, current);
+    }
 }
