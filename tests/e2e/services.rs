@@ -326,15 +326,22 @@ async fn clients_are_spread_and_keep_their_hosts() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "slow: make check-all"]
-async fn drain_moves_clients_within_a_second() {
+async fn drain_moves_clients_like_a_withdrawn_route() {
     let cluster = cluster(3, "").await;
     let [address, _] = addresses(&cluster);
     let hosts = Host::start_both(&cluster, [1, 2]).await;
     let laptop = client(&cluster, 3, 1).await;
     let first = serving_host(&laptop, &address).await;
-    let mut times = Vec::new();
+    let (subnet, withdraw) = (SUBNET.trim_end_matches("/24"), "set --advertise-routes=");
+    run(&hosts[(first + 1) % 2].daemon, withdraw);
+    times_to_move(&laptop, [subnet], hosts[first].name, Instant::now()).await;
+    let (mut times, mut route_times) = (Vec::new(), Vec::new());
     for round in first..first + 7 {
         let (old, new) = (&hosts[round % 2], &hosts[(round + 1) % 2]);
+        run(&new.daemon, &format!("set --advertise-routes={SUBNET}"));
+        let started = Instant::now();
+        run(&old.daemon, withdraw);
+        route_times.extend(times_to_move(&laptop, [subnet], new.name, started).await);
         let started = Instant::now();
         run(&old.daemon, "serve drain svc:web");
         times.extend(times_to_move(&laptop, [&address], new.name, started).await);
@@ -343,8 +350,10 @@ async fn drain_moves_clients_within_a_second() {
         listed_host(&cluster, 3, old.name, Some("serving")).await;
     }
     times.sort();
-    println!("drain: {times:.2?}");
-    assert!(times[times.len() / 2] < Duration::from_secs(1), "{times:?}");
+    route_times.sort();
+    println!("drain: {times:.2?}, route: {route_times:.2?}");
+    // A drain also takes a request to the host and a second write.
+    assert!(times[times.len() / 2] < 5 * route_times[times.len() / 2], "{times:?}, {route_times:?}");
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]
