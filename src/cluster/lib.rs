@@ -467,7 +467,7 @@ impl Cluster {
     pub fn set_clients(&self, count: u64) {
         match &self.scope {
             None => self.replica.local_status.set_clients(count),
-            Some(scope) => scope.clients.store(count, std::sync::atomic::Ordering::Relaxed),
+            Some(scope) => scope.clients.store(count, Ordering::Relaxed),
         }
     }
 

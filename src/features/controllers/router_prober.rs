@@ -19,6 +19,7 @@
 //! marked node is still pinged after it loses its standby, its routes or its services.
 
 use futures::FutureExt;
+use futures::future::BoxFuture;
 use futures::stream::{FuturesUnordered, StreamExt};
 use quorumscale_cluster::Cluster;
 use quorumscale_config::RouterProbing;
@@ -41,11 +42,12 @@ pub async fn run(cluster: Cluster, hub: Hub, probing: Option<RouterProbing>, sto
     round.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let timeout = probing.map_or(RECOVERY_TIMEOUT, |probing| probing.timeout);
     let hub = &hub;
-    let ping = |node| async move { (node, hub.probe(node, timeout).await) };
+    let ping = |node: NodeId| async move { (node, hub.probe(node, timeout).await) }.boxed();
     // A restart of this task must not forget the marks of former routers.
     let mut watched: BTreeSet<NodeId> = cluster.view().sessions().map(|session| session.node).collect();
     // Each node has its own ping, so that a hung one doesn't delay the others' results.
-    let (mut pings, mut pinging) = (FuturesUnordered::new(), BTreeSet::new());
+    let mut pings = FuturesUnordered::<BoxFuture<'_, (NodeId, Option<Probe>)>>::new();
+    let mut pinging = BTreeSet::<NodeId>::new();
     loop {
         tokio::select! {
             biased;

@@ -95,7 +95,8 @@ impl Inner {
         loop {
             match c2n::ask(&self, node, C2nRequest::Metrics, TIME_LIMIT).await {
                 Ok(metrics) if has_sessions(&metrics) => Arc::clone(&self).share_hold(node).await,
-                Err(C2nError::TimedOut(_) | C2nError::Busy) => {}
+                // After a disconnect, the client's next stream takes over the hold.
+                Err(C2nError::TimedOut(_) | C2nError::Busy | C2nError::Disconnected | C2nError::NotConnected) => {}
                 _ => break,
             }
             tokio::time::sleep(CHECK_INTERVAL).await;

@@ -281,7 +281,7 @@ fn import() -> Import {
             idle_since: None,
             approved_routes: BTreeSet::from([route()]),
             silent_in: None,
-            last_failure: 0,
+            last_failure: None,
             version: 0,
             awaits_approval: false,
             never_approved: false,

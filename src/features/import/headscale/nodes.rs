@@ -99,7 +99,7 @@ impl Reader<'_> {
             idle_since: None,
             approved_routes: routes(row)?,
             silent_in: None,
-            last_failure: 0,
+            last_failure: None,
             version: 0,
             awaits_approval: false,
             never_approved: false,

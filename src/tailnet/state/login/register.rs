@@ -146,7 +146,7 @@ pub(crate) fn create(
         idle_since: options.ephemeral.then(|| first_poll_due(txn)),
         approved_routes: BTreeSet::new(),
         silent_in: None,
-        last_failure: 0,
+        last_failure: None,
         version: txn.index(),
         wireguard: None,
         ingress: false,

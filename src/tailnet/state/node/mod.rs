@@ -25,6 +25,7 @@ use quorumscale_tailcfg::{CapVer, DiscoKey, Hostinfo, MachineKey, NodeKey};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::num::NonZeroU64;
 use std::sync::Arc;
 
 /// How a node was registered.
@@ -83,10 +84,10 @@ pub struct Node {
     /// The session in which a subnet router or service host failed its last probe. Ignored once it is closed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub silent_in: Option<SessionId>,
-    /// The serial number of the last command that set `silent_in`, or 0. It keeps a router that recovers from taking
+    /// The serial number of the last command that set `silent_in`. It keeps a router that recovers from taking
     /// back a `via` route.
-    #[serde(default, skip_serializing_if = "crate::credential::oauth::is_zero")]
-    pub last_failure: u64,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub last_failure: Option<NonZeroU64>,
     /// The log index of the last command that changed how peers see this node, through its record, its sessions or its
     /// primary routes.
     pub version: u64,

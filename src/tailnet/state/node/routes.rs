@@ -9,6 +9,7 @@ use ipnet::IpNet;
 use quorumscale_tailcfg::MAX_ANNOUNCED;
 use std::collections::BTreeSet;
 use std::net::IpAddr;
+use std::num::NonZeroU64;
 use std::sync::Arc;
 
 impl State {
@@ -159,7 +160,7 @@ pub(crate) fn probed(txn: &mut Transaction, probes: &[Probe]) -> Outcome {
             _ => continue,
         };
         let is_new_failure = !answered && node.silent_in != silent_in && txn.has_current_rules();
-        let last_failure = if is_new_failure { txn.serial() } else { node.last_failure };
+        let last_failure = if is_new_failure { NonZeroU64::new(txn.serial()) } else { node.last_failure };
         txn.edit_node(session.node, |node| (node.silent_in, node.last_failure) = (silent_in, last_failure))?;
     }
     Ok(Done::Nothing)

@@ -27,7 +27,7 @@ fn node(id: u64) -> Node {
         idle_since: None,
         approved_routes: BTreeSet::new(),
         silent_in: None,
-        last_failure: 0,
+        last_failure: None,
         version: 99,
         awaits_approval: false,
         never_approved: false,
