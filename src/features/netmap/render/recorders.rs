@@ -45,7 +45,8 @@ impl RecorderLists {
         Self(rules.filter_map(|(position, rule)| RuleRecorders::of(position, rule)).collect())
     }
 
-    /// Returns the list that was sent for a rule. Rules come and go with their sources, so the position only breaks ties.
+    /// Returns the list that was sent for a rule. Rules come and go with their sources, so the position only breaks
+    /// ties.
     fn earlier(&self, rule: &RuleRecorders) -> Option<Vec<SocketAddr>> {
         let similar = self.0.iter().filter(|old| old.users == rule.users);
         let closest = similar.min_by_key(|old| (old.principals != rule.principals, old.position != rule.position));

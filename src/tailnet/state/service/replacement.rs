@@ -20,8 +20,8 @@ impl State {
         waiting.sort_by_cached_key(|id| Reverse(self.availability_of_waiting(service, *id)));
     }
 
-    /// Returns the host that each of the first [ranked](Self::rank_waiting_hosts) nodes replaces. `is_kept` excludes the
-    /// hosts that lose their approval anyway.
+    /// Returns the host that each of the first [ranked](Self::rank_waiting_hosts) nodes replaces. `is_kept` excludes
+    /// the hosts that lose their approval anyway.
     pub fn hosts_replaced_by(
         &self,
         service: &Service,
