@@ -108,7 +108,7 @@ async fn invalid_dns_input_changes_nothing() {
         ("records add -n WEB.net.example.com. --value 192.0.2.1", "would hide the name of node 1"),
         ("records add -n _acme-challenge.web.net.example.com -t TXT --value x", "would hide"),
         ("records add -n *.net.example.com --value 192.0.2.1", "wildcard"),
-        ("records add -n x -t AAAA --value 192.0.2.1", "not an IPv6 address"),
+        ("records add -n x -t AAAA --value 192.0.2", "not an IPv6 address"),
         ("records add -n x -t MX --value mail", "use A, AAAA, CNAME or TXT"),
         ("records add -n a --value 192.0.2.1", "the only record"),
         ("records add -n b -t CNAME --value a", "loop"),

@@ -6,7 +6,8 @@ use crate::reader::{Reader, default_of};
 use crate::tree::Value;
 use crate::{Authoritative, Dns, ServerUrl, key};
 use quorumscale_dns::authoritative::ZoneSettings;
-use quorumscale_dns::{ExtraRecord, doh_fault, exit_node_entry, is_nameserver};
+use quorumscale_dns::values::{self, ValueError};
+use quorumscale_dns::{ExtraRecord, exit_node_entry};
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
@@ -14,7 +15,8 @@ use std::path::PathBuf;
 pub(super) fn dns(reader: &mut Reader, server_url: &ServerUrl) -> Dns {
     let magic_dns = reader.get(key::DNS_MAGIC_DNS);
     let base_domain = base_domain(reader, server_url, magic_dns);
-    let nameservers = servers(reader, "dns.nameservers.global", reader_list);
+    let listed = reader.list(key::DNS_NAMESERVERS_GLOBAL.name());
+    let nameservers = servers(reader, key::DNS_NAMESERVERS_GLOBAL.name(), &listed);
     let override_local_dns = override_local_dns(reader, &nameservers);
     let extra_records = extra_records(reader);
     let extra_records_path = reader.path("dns.extra_records_path");
@@ -71,7 +73,7 @@ fn base_domain(reader: &mut Reader, server_url: &ServerUrl, magic_dns: bool) -> 
         }
         return domain;
     }
-    if !is_domain(&domain) {
+    if values::name(&domain).is_err() {
         reader.problem(KEY, &domain, "must be a domain name, such as tailnet.internal");
     }
     let host = server_url.host();
@@ -189,7 +191,7 @@ fn domains(reader: &mut Reader, key: &str) -> Vec<String> {
 }
 
 fn is_public_name(text: &str) -> bool {
-    text.contains('.') && is_domain(text) && text.parse::<IpAddr>().is_err()
+    text.contains('.') && values::name(text).is_ok() && text.parse::<IpAddr>().is_err()
 }
 
 fn search_domains(reader: &mut Reader) -> Vec<String> {
@@ -210,20 +212,21 @@ fn override_local_dns(reader: &mut Reader, nameservers: &[String]) -> bool {
     wanted && !nameservers.is_empty()
 }
 
-fn reader_list(reader: &mut Reader, key: &str) -> Vec<String> {
-    reader.list(key)
-}
-
-/// Reads a list of name servers. Like Headscale, skips invalid entries with a warning.
-fn servers(reader: &mut Reader, key: &str, list: impl Fn(&mut Reader, &str) -> Vec<String>) -> Vec<String> {
-    let (valid, invalid): (Vec<_>, Vec<_>) = list(reader, key).into_iter().partition(|server| is_server(server));
-    for server in invalid {
-        reader.ignore_item(format!("{key} {server:?} is not a name server address (IP, IP:PORT or an https:// URL)"));
+/// Parses a list of name servers. Like Headscale, skips invalid entries with a warning.
+fn servers(reader: &mut Reader, key: &str, listed: &[String]) -> Vec<String> {
+    let mut servers = Vec::new();
+    for text in listed {
+        match values::name_server(text) {
+            Ok(server) => servers.push(server),
+            // Without it, clients would send the queries to a resolver that the admin didn't choose.
+            Err(ValueError::Doh { url, fault }) => {
+                reader.ignore_value(format!("{key} {url:?}: {fault}"));
+                servers.push(url);
+            }
+            Err(error) => reader.ignore_item(format!("{key} {error}")),
+        }
     }
-    for (server, fault) in valid.iter().filter_map(|server| Some((server, doh_fault(server)?))) {
-        reader.ignore_value(format!("{key} {server:?}: {fault}"));
-    }
-    valid
+    servers
 }
 
 /// Reads the name servers that stay in use with an exit node. Unknown ones are left out with a warning.
@@ -242,11 +245,6 @@ fn used_with_exit_node(reader: &mut Reader, global: &[String], split: &[(String,
     valid
 }
 
-/// Returns true for the addresses that the API accepts, and for the `http://` URL of a resolver on a node.
-fn is_server(text: &str) -> bool {
-    is_nameserver(text) || text.strip_prefix("http://").is_some_and(|rest| is_nameserver(&format!("https://{rest}")))
-}
-
 fn split(reader: &mut Reader) -> Vec<(String, Vec<String>)> {
     const KEY: &str = "dns.nameservers.split";
     let entries = match reader.any(KEY) {
@@ -260,12 +258,12 @@ fn split(reader: &mut Reader) -> Vec<(String, Vec<String>)> {
     let mut split = Vec::new();
     for (domain, value) in entries {
         let Some(domain) = suffix(reader, KEY, &domain) else { continue };
-        let texts = match value {
+        let texts: Vec<String> = match value {
             Value::Null => Vec::new(),
             Value::List(items) => items.iter().map(Value::display).collect(),
             other => other.display().split_whitespace().map(String::from).collect(),
         };
-        let servers = servers(reader, KEY, move |_, _| texts.clone());
+        let servers = servers(reader, KEY, &texts);
         split.push((domain, servers));
     }
     split
@@ -295,11 +293,8 @@ fn extra_record(reader: &mut Reader, key: &str, item: &Value) -> Option<ExtraRec
         ignore_record(reader, key, format!("{:?} needs both a name and a value", item.display()));
         return None;
     };
-    let kind = get("type").unwrap_or_default().to_ascii_uppercase();
-    // Clients lowercase each query before they look it up.
-    let record = ExtraRecord { name: name.to_ascii_lowercase(), kind, value };
-    match record.check() {
-        Ok(()) => Some(record),
+    match ExtraRecord::parse(&name, &get("type").unwrap_or_default(), &value) {
+        Ok(record) => Some(record),
         // Clients would ignore the record too.
         Err(fault) => {
             ignore_record(reader, key, fault);
@@ -312,28 +307,13 @@ fn ignore_record(reader: &mut Reader, key: &str, fault: impl std::fmt::Display) 
     reader.ignore_with_warning(format!("{key}: {fault}"), format!("{key}: ignoring a record: {fault}"));
 }
 
-/// Parses a domain suffix in a form that clients accept: `corp.example`, `.corp.example`, `*.corp.example`, or an empty
-/// string to match all names. Skips invalid domains with a warning, because they make Tailscale's Linux client panic on
-/// every start.
+/// Parses a search domain or a split DNS domain, which is empty for all names. Skips an invalid one with a warning.
 fn suffix(reader: &mut Reader, key: &str, text: &str) -> Option<String> {
-    let plain = plain_domain(text);
-    let domain = plain.strip_prefix('.').unwrap_or(&plain);
-    if domain.is_empty() || is_domain(domain.strip_prefix("*.").unwrap_or(domain)) {
-        if let Some(parent) = domain.strip_prefix("*.") {
-            reader.warn(format!("{key} {text:?} matches no names: use {parent}, which includes its subdomains"));
-        }
-        return Some(domain.to_owned());
-    }
-    reader.ignore_item(format!("{key} {text:?} is not a domain, such as corp.example"));
-    None
+    let domain = values::suffix(text).map_err(|error| reader.ignore_item(format!("{key} {error}"))).ok()?;
+    Some(domain.map(|domain| domain.to_string()).unwrap_or_default())
 }
 
-/// Returns true if `text` is a valid domain name without a trailing dot.
-fn is_domain(text: &str) -> bool {
-    !text.ends_with('.') && text.parse::<quorumscale_state::DnsName>().is_ok()
-}
-
-/// Lowercases a domain name and strips the trailing dot.
+/// Returns a domain name in its normal form, or an invalid one as it is, for the error.
 fn plain_domain(text: &str) -> String {
-    text.trim().trim_end_matches('.').to_ascii_lowercase()
+    values::name(text).map_or_else(|_| text.trim().trim_end_matches('.').to_owned(), |name| name.to_string())
 }

@@ -238,7 +238,7 @@ fn skips_invalid_search_and_split_domains() {
     let text = "dns: {search_domains: [corp..example, Corp.example., 'a b', .lab.example, '*.web.example'], \
                 nameservers: {split: {b..example: [10.0.0.1], .c.example: [10.0.0.2], _tcp.d.example: [10.0.0.3]}}}";
     let dns = loaded(text).dns;
-    assert_eq!(dns.search_domains, ["corp.example", "lab.example", "*.web.example"]);
+    assert_eq!(dns.search_domains, ["corp.example", "lab.example"]);
     let split: Vec<&str> = dns.split.iter().map(|(domain, _)| &**domain).collect();
     assert_eq!(split, ["c.example", "_tcp.d.example"]);
     let warnings = warnings(text);

@@ -221,6 +221,12 @@ impl From<MembershipError> for OperationError {
     }
 }
 
+impl From<quorumscale_dns::values::ValueError> for OperationError {
+    fn from(error: quorumscale_dns::values::ValueError) -> Self {
+        Self::conflict(error.to_string())
+    }
+}
+
 impl From<quorumscale_state::DnsValueError> for OperationError {
     fn from(error: quorumscale_state::DnsValueError) -> Self {
         Self::conflict(error.to_string())

@@ -1,7 +1,7 @@
 //! Extra records that clients resolve locally, from `dns.extra_records` or from a file that may change at any time.
 
 use super::DnsSettings;
-use quorumscale_state::DnsName;
+use quorumscale_state::{DnsName, DnsValueError};
 use quorumscale_util::text_file;
 use serde_json::Value;
 use std::collections::BTreeSet;
@@ -40,8 +40,8 @@ pub enum RecordError {
     NotAList,
     #[error("record {0} must be an object with the string fields \"name\" and \"value\"")]
     NotARecord(usize),
-    #[error("{0:?} is not a DNS name")]
-    Name(String),
+    #[error("not a DNS name: {0}")]
+    Name(DnsValueError),
     #[error("{name:?} has type {kind:?}, but clients support only \"A\" and \"AAAA\"")]
     Kind { name: String, kind: String },
     #[error("{name:?} has value {value:?}, which is not an IP address")]
@@ -49,23 +49,15 @@ pub enum RecordError {
 }
 
 impl ExtraRecord {
-    /// Rejects records that clients would ignore or fail to parse.
-    pub fn check(&self) -> Result<(), RecordError> {
-        let is_label = |label: &str| {
-            let plain = |b: u8| b.is_ascii_alphanumeric() || b == b'-' || b == b'_';
-            (1..=63).contains(&label.len()) && label.bytes().all(plain)
+    /// Parses a record, and rejects one that clients would ignore or fail to parse.
+    pub fn parse(name: &str, kind: &str, value: &str) -> Result<Self, RecordError> {
+        let (name, address) = crate::values::address_record(name, kind, value)?;
+        let kind = match address {
+            _ if kind.trim().is_empty() => "",
+            IpAddr::V4(_) => "A",
+            IpAddr::V6(_) => "AAAA",
         };
-        let name = self.name.strip_suffix('.').unwrap_or(&self.name);
-        if name.len() > 253 || !name.split('.').all(is_label) {
-            return Err(RecordError::Name(self.name.clone()));
-        }
-        let ip = self.value.parse::<IpAddr>();
-        // Clients use only the value, so the type need not match its address family.
-        match self.kind.as_str() {
-            "" | "A" | "AAAA" if ip.is_ok() => Ok(()),
-            "" | "A" | "AAAA" => Err(RecordError::Value { name: self.name.clone(), value: self.value.clone() }),
-            _ => Err(RecordError::Kind { name: self.name.clone(), kind: self.kind.clone() }),
-        }
+        Ok(Self { name: name.to_string(), kind: kind.into(), value: address.to_string() })
     }
 }
 
@@ -126,11 +118,8 @@ fn parse(text: &str) -> Result<RecordsFile, RecordError> {
         let (Some(name), Some(value)) = (get("name"), get("value")) else {
             return Err(RecordError::NotARecord(number + 1));
         };
-        let kind = get("type").unwrap_or_default().to_ascii_uppercase();
-        // Clients lowercase each query before they look it up.
-        let record = ExtraRecord { name: name.to_ascii_lowercase(), kind, value: value.into() };
-        match record.check() {
-            Ok(()) => file.records.push(record),
+        match ExtraRecord::parse(name, get("type").unwrap_or_default(), value) {
+            Ok(record) => file.records.push(record),
             Err(error) => file.skipped.push(error),
         }
     }
@@ -221,7 +210,6 @@ impl ExtraRecordNames {
     }
 }
 
-/// Skips names with a dash at the edge of a label, which no node or certificate can have.
 fn names_of(records: &[ExtraRecord]) -> BTreeSet<DnsName> {
     records.iter().filter_map(|record| record.name.parse().ok()).collect()
 }
@@ -264,7 +252,7 @@ mod tests {
             kind: kind.into(),
             value: value.into(),
         };
-        assert_eq!(records, [record("a.example.net", "A", "100.64.0.1"), record("b.example.net.", "", "fd7a::1")]);
+        assert_eq!(records, [record("a.example.net", "A", "100.64.0.1"), record("b.example.net", "", "fd7a::1")]);
         assert_eq!(parse_extra_records("[]"), Ok(Vec::new()));
     }
 
@@ -307,8 +295,8 @@ mod tests {
             ("a", "A", "x", "which is not an IP address"),
         ] {
             let unsupported = ExtraRecord { name: name.into(), kind: kind.into(), value: value.into() };
-            assert!(unsupported.check().unwrap_err().to_string().contains(reason), "{unsupported:?}");
-            let valid = ExtraRecord { name: "b".into(), kind: "A".into(), value: "::1".into() };
+            assert!(ExtraRecord::parse(name, kind, value).unwrap_err().to_string().contains(reason), "{unsupported:?}");
+            let valid = ExtraRecord { name: "b".into(), kind: "AAAA".into(), value: "::1".into() };
             let text = serde_json::to_string(&[&unsupported, &valid]).unwrap();
             assert_eq!(parse_extra_records(&text), Ok(vec![valid]));
         }

@@ -2,7 +2,7 @@
 //!
 //! [`config()`] builds a client's configuration (docs/contributing/protocol.md, "DNS configuration") from
 //! [`DnsSettings`]. [`watch_extra_records`] follows the file of extra records, and `managed` adds the records and name
-//! servers that are stored in the cluster.
+//! servers that are stored in the cluster. [`values`] parses what admins enter.
 //!
 //! For certificates, [`authoritative`] is the name server that certificate authorities query, [`delegation`] checks
 //! that the domain is delegated to it, and [`update`] sends dynamic updates to an external name server instead.
@@ -27,15 +27,16 @@ mod reverse;
 pub mod server_name;
 mod unasked_records;
 pub mod update;
+pub mod values;
 mod zones;
 
 pub use config::{DnsConfig, Resolver, config};
-pub use doh::{doh_fault, is_next_dns_profile};
+pub use doh::is_next_dns_profile;
 pub use extra_records::{
     ExtraRecord, ExtraRecordNames, ReadError, RecordError, RecordsFile, parse_extra_records, watch_extra_records,
 };
 pub use managed::exit_node_entry;
-pub use nameserver::{ResolverProfiles, is_nameserver};
+pub use nameserver::ResolverProfiles;
 pub use quorumscale_state::DnsProfile;
 pub use readers::Expected;
 
@@ -48,7 +49,7 @@ pub struct DnsSettings {
     /// The configured domain, used only for warnings. Clients get the domain that the cluster was set up with.
     pub base_domain: String,
     pub override_local_dns: bool,
-    /// IP addresses with optional ports, or DoH URLs, as accepted by [`is_nameserver`].
+    /// IP addresses with optional ports, or DoH URLs, as accepted by [`values::name_server`].
     pub nameservers: Vec<String>,
     /// Split DNS domains and their name servers, in file order.
     pub split: Vec<(String, Vec<String>)>,

@@ -1,8 +1,8 @@
-//! Validates name server addresses and customizes them per node.
+//! Customizes name server addresses per node.
 
 use quorumscale_state::DnsProfile;
 use quorumscale_state::Node;
-use std::net::{IpAddr, SocketAddr};
+use std::net::IpAddr;
 
 /// A DNS service with multiple profiles per customer. A node attribute selects the profile.
 struct ProfileService {
@@ -13,16 +13,6 @@ struct ProfileService {
 
 const NEXT_DNS: ProfileService = ProfileService { attribute: "nextdns:", url: "https://dns.nextdns.io" };
 const CONTROL_D: ProfileService = ProfileService { attribute: "controld:", url: "https://dns.controld.com" };
-
-/// Returns true if `text` is an IP address, optionally with a port, or the `https:` URL of a DoH server. Strict clients
-/// reject the entire map if it contains any other kind of name server.
-pub fn is_nameserver(text: &str) -> bool {
-    let is_url = text.strip_prefix("https://").is_some_and(|rest| {
-        let plain = |b: u8| b.is_ascii_graphic() && b != b'"' && b != b'\\';
-        rest.bytes().all(plain) && rest.bytes().next().is_some_and(|b| b.is_ascii_alphanumeric() || b == b'[')
-    });
-    is_url || text.parse::<IpAddr>().is_ok() || text.parse::<SocketAddr>().is_ok_and(|address| address.port() != 0)
-}
 
 /// Returns true if the server's URL depends on the node.
 pub(super) fn differs_by_node(server: &str) -> bool {
@@ -105,26 +95,6 @@ fn escape(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn accepts_addresses_and_https_urls() {
-        for valid in ["1.1.1.1", "2606:4700:4700::1111", "10.0.0.1:5353", "[fd00::1]:53", "https://dns.nextdns.io/abc"]
-        {
-            assert!(is_nameserver(valid), "{valid}");
-        }
-        for invalid in [
-            "",
-            "1.1.1.1:0",
-            "one.one.one.one",
-            "https://",
-            "https:///x",
-            "http://1.1.1.1",
-            "https://a b",
-            "https://a\"b",
-        ] {
-            assert!(!is_nameserver(invalid), "{invalid}");
-        }
-    }
 
     #[test]
     fn only_profile_services_vary_by_node() {

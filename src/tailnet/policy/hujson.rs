@@ -69,6 +69,8 @@ pub(super) enum Reference {
     App(quorumscale_state::apps::AppName),
     /// A field that the previous release rejects.
     NewField(&'static str),
+    /// A value that the previous release rejects.
+    NewValue(String),
 }
 
 /// The text is not a HuJSON object.

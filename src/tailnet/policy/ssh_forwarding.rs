@@ -92,17 +92,20 @@ impl PolicyView {
     }
 }
 
-/// Rejects the fields that would make the policy invalid on a replica of the previous release.
+/// Rejects the fields and values that would make the policy invalid on a replica of the previous release.
 pub(super) fn check_release(document: &Document, state: &State) {
     if state.index() == 0 || state.has_current_rules() {
         return;
     }
     let findings = &mut *document.findings.borrow_mut();
     for (offset, reference) in &findings.references {
-        if let Reference::NewField(name) = reference {
-            let error = format!("{name:?} needs the new release on all replicas: finish the upgrade first");
-            findings.errors.add(*offset, None, error);
-        }
+        let name = match reference {
+            Reference::NewField(name) => *name,
+            Reference::NewValue(text) => text.as_str(),
+            _ => continue,
+        };
+        let error = format!("{name:?} needs the new release on all replicas: finish the upgrade first");
+        findings.errors.add(*offset, None, error);
     }
 }
 

@@ -93,7 +93,7 @@ fn unsafe_or_invalid_options_are_rejected() {
         ),
         (r#""OneCGNATRoute": "always""#.into(), "must be \"mac-always\", \"mac-never\" or \"\""),
         (r#""extraDNSRecords": [{"Name": "*.a", "Value": "10.0.0.1"}]"#.into(), "invalid \"Name\""),
-        (r#""extraDNSRecords": [{"Name": "a", "Type": "AAAA", "Value": "10.0.0.1"}]"#.into(), "not an IPv6 address"),
+        (r#""extraDNSRecords": [{"Name": "a", "Type": "AAAA", "Value": "10.0.0"}]"#.into(), "not an IP address"),
         (r#""derpMap": {"Regions": {"home": null}}"#.into(), "between 1 and 65535"),
         (r#""derpMap": {"Regions": {"900": {}}}"#.into(), "must have 1 to 32 \"Nodes\""),
         (relay(r#""HostName": "https://a.example""#), "without a scheme"),

@@ -6,9 +6,10 @@ use super::types::{ApplyAction, ApplyRequest, ApplyStep};
 use crate::route::V1;
 use quorumscale_admin::auth::Permission::ManageNetwork;
 use quorumscale_admin::dns::checked_record;
+use quorumscale_dns::values;
 use quorumscale_state::managed::{self, Kind, record_id};
 use quorumscale_state::revision::Resource;
-use quorumscale_state::{Command, DnsEdit, DnsName, DnsRecord, RecordData, State as View};
+use quorumscale_state::{Command, DnsEdit, DnsName, DnsRecord, State as View};
 use serde_json::json;
 use serde_saphyr::Spanned;
 use std::collections::BTreeSet;
@@ -19,8 +20,8 @@ pub(super) fn plan(planner: &mut Planner<'_>, entries: &[Spanned<document::Recor
     for spanned in entries {
         let entry = &spanned.value;
         planner.entry(line(spanned), &format!("DNS record {}", entry.name), |_| {
-            let name = entry.name.parse::<DnsName>()?.qualified(&zone)?;
-            let data = RecordData::parse(&entry.kind, &entry.value)?.qualified(&zone)?;
+            let name = values::name(&entry.name)?.qualified(&zone)?;
+            let data = values::record_data(&entry.kind, &entry.value)?.qualified(&zone)?;
             let record = checked_record(&zone, DnsRecord { name, data, public: entry.public }, true)?;
             if record.name.within(&zone).is_none() && !entry.any_domain && !record.public {
                 return Err(

@@ -13,8 +13,9 @@ use quorumscale_admin::auth::Principal;
 use quorumscale_admin::error::OperationError;
 use quorumscale_admin::{LocalSettings, dns};
 use quorumscale_cluster::WriteContext;
-use quorumscale_dns::{Certificates, DnsSettings};
-use quorumscale_state::{DnsName, DnsRecord, Nameserver, RecordData, State as View};
+use quorumscale_dns::{Certificates, DnsSettings, values};
+use quorumscale_state::{DnsName, DnsRecord, Nameserver, State as View};
+use quorumscale_util::typed;
 use schemars::JsonSchema;
 use serde::Deserialize;
 use std::sync::Arc;
@@ -164,7 +165,7 @@ async fn add_record(
 ) -> Result<Json<types::DnsRecord>, OperationError> {
     let view = options.cluster.linearizable().await?;
     let (name, zone) = (record_name(&view, &body.name)?, view.base_domain());
-    let data = RecordData::parse(&body.kind, &body.value).and_then(|data| data.qualified(zone))?;
+    let data = values::record_data(&body.kind, &body.value).and_then(|data| data.qualified(zone))?;
     let record = DnsRecord { name, data, public: body.public };
     let record = dns::add_record(&options, ctx, zone, record, body.any_domain).await?;
     Ok(Json(render_record(&view, &configured(local).with_managed(&view), &record)))
@@ -176,7 +177,11 @@ async fn remove_records(
     Query(query): Query<RecordFields>,
 ) -> Changed {
     let name = record_name(&*options.cluster.linearizable().await?, &query.name)?;
-    dns::remove_records(&options, ctx, name, non_empty(query.kind), non_empty(query.value)).await?;
+    let (kind, value) = match values::record_data(&query.kind, &query.value) {
+        Ok(data) if !query.kind.is_empty() => (data.kind().to_owned(), data.to_string()),
+        _ => (query.kind, query.value),
+    };
+    dns::remove_records(&options, ctx, name, non_empty(kind), non_empty(value)).await?;
     Ok(Json(types::Empty {}))
 }
 
@@ -186,7 +191,7 @@ async fn add_nameserver(
     Body(body): Body<NewNameserver>,
 ) -> Changed {
     let NewNameserver { address, domain, use_with_exit_node } = body;
-    dns::add_nameserver(&options, ctx, Nameserver { domain: split_domain(domain)?, address, use_with_exit_node })
+    dns::add_nameserver(&options, ctx, Nameserver { domain: values::suffix(&domain)?, address, use_with_exit_node })
         .await?;
     Ok(Json(types::Empty {}))
 }
@@ -196,7 +201,8 @@ async fn remove_nameservers(
     ctx: WriteContext,
     Query(query): Query<NameserverFields>,
 ) -> Changed {
-    dns::remove_nameservers(&options, ctx, split_domain(query.domain)?, non_empty(query.address)).await?;
+    let address = non_empty(typed::clean(&query.address).into_owned());
+    dns::remove_nameservers(&options, ctx, values::suffix(&query.domain)?, address).await?;
     Ok(Json(types::Empty {}))
 }
 
@@ -206,19 +212,13 @@ async fn set_domain(
     ctx: WriteContext,
     Body(body): Body<NewDomain>,
 ) -> Changed {
-    let domain: DnsName = body.domain.parse()?;
+    let domain = values::name(&body.domain)?;
     dns::set_domain(&options, &principal, ctx, domain).await?;
     Ok(Json(types::Empty {}))
 }
 
 fn record_name(view: &View, text: &str) -> Result<DnsName, OperationError> {
-    text.parse::<DnsName>()
-        .and_then(|name| name.qualified(view.base_domain()))
-        .map_err(|error| OperationError::conflict(error.to_string()))
-}
-
-fn split_domain(text: String) -> Result<Option<DnsName>, OperationError> {
-    Ok(non_empty(text).map(|text| text.parse()).transpose()?)
+    Ok(values::name(text)?.qualified(view.base_domain())?)
 }
 
 fn non_empty(text: String) -> Option<String> {

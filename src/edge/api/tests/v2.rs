@@ -3,6 +3,7 @@
 mod acl;
 mod devices;
 mod dns;
+mod dns_values;
 mod guard;
 mod programs;
 mod settings;

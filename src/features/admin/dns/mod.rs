@@ -9,13 +9,10 @@ use crate::error::OperationError;
 use crate::settings::{BASE_DOMAIN, check_domain_change, refusal};
 use crate::{Options, write};
 use quorumscale_cluster::WriteContext;
-use quorumscale_dns::{doh_fault, is_nameserver};
+use quorumscale_dns::values;
 use quorumscale_settings::{ChangeError, Changes};
 use quorumscale_state::setting_rules::check_server_name;
 use quorumscale_state::{Command, DnsEdit, DnsName, DnsRecord, Nameserver, RecordData, State as View};
-
-/// The maximum length of a name server's URL.
-const MAX_ADDRESS: usize = 255;
 
 /// Adds a record, and returns it as it was stored. With `any_domain`, its name may be outside `zone`, the base domain.
 pub async fn add_record(
@@ -55,15 +52,7 @@ pub async fn remove_records(
 }
 
 pub async fn add_nameserver(options: &Options, ctx: WriteContext, server: Nameserver) -> Result<(), OperationError> {
-    let address = &server.address;
-    if address.len() > MAX_ADDRESS || !is_nameserver(address) {
-        return Err(OperationError::conflict(format!(
-            "{address:?} is not a name server address: use IP, IP:PORT or an https:// URL"
-        )));
-    }
-    if let Some(fault) = doh_fault(address) {
-        return Err(OperationError::conflict(format!("{address:?}: {fault}")));
-    }
+    let server = Nameserver { address: values::name_server(&server.address)?, ..server };
     edit(options, ctx, "adding the name server", DnsEdit::AddNameserver(server)).await
 }
 

@@ -2,17 +2,17 @@
 
 use super::super::alias::{Alias, AliasError, InvalidAlias, Names, UndefinedName};
 use super::super::dns_profiles::{DnsProfile, DnsProfiles};
-use super::super::hujson::Document;
+use super::super::hujson::{Document, Reference};
 use super::fields::Fields;
 use super::names::resolve;
 use jsonc_parser::ast::Value;
 use quorumscale_dns::overrides::Overrides;
-use quorumscale_dns::{doh_fault, is_nameserver};
+use quorumscale_dns::values::{self, ValueError};
 use quorumscale_state::DnsName;
 
 /// A node's map compares it with each target.
 const MAX_TARGETS: usize = 500;
-/// The limits on each list in a profile, and on each text.
+/// The limits on each list in a profile, and on its name.
 const MAX_ITEMS: usize = 32;
 const MAX_TEXT: usize = 256;
 /// The kinds of targets with an example of each, in order of precedence.
@@ -31,12 +31,8 @@ enum ProfileError {
     Alias(InvalidAlias),
     #[error("dns: list at most {MAX_ITEMS} values here")]
     TooManyItems,
-    #[error("dns: \"{0}\" is not a name server: use IP, IP:PORT or an https:// URL")]
-    Nameserver(String),
-    #[error("dns: {url:?}: {fault}")]
-    Doh { url: String, fault: String },
     #[error("dns: {0}")]
-    Domain(<DnsName as std::str::FromStr>::Err),
+    Value(ValueError),
 }
 
 pub(super) fn profiles<'a>(document: &Document<'a>, names: &Names, sections: &mut Fields<'_, '_, 'a>) -> DnsProfiles {
@@ -97,13 +93,13 @@ fn target(names: &Names, kind: usize, text: &str) -> Result<Alias, ProfileError>
 }
 
 fn overrides<'a>(document: &Document<'a>, mut fields: Fields<'_, '_, 'a>) -> Overrides {
-    let list = |value: &Value<'a>, parse: fn(&str) -> Result<String, ProfileError>| -> Vec<String> {
+    let list = |value: &Value<'a>, parse: fn(&Document, &Value, &str) -> Option<String>| -> Vec<String> {
         let texts = limited(document, value, document.strings(value, "a list in \"dns\""));
-        texts.into_iter().filter_map(|(text, span)| document.ok(span, parse(text))).collect()
+        texts.into_iter().filter_map(|(text, span)| parse(document, span, text)).collect()
     };
     let split = fields.take("split").map(|value| limited(document, value, document.members(value, "\"split\"")));
     let route =
-        |(name, servers): (String, &Value<'a>)| Some((document.ok(servers, domain(&name))?, list(servers, nameserver)));
+        |(name, servers): (String, &Value<'a>)| Some((domain(document, servers, &name)?, list(servers, nameserver)));
     let overrides = Overrides {
         nameservers: fields.take("nameservers").map(|value| list(value, nameserver)),
         override_local_dns: fields
@@ -121,13 +117,18 @@ fn limited<T>(document: &Document, span: &Value, items: Vec<T>) -> Vec<T> {
     document.ok(span, items.ok_or(ProfileError::TooManyItems)).unwrap_or_default()
 }
 
-fn nameserver(text: &str) -> Result<String, ProfileError> {
-    if text.len() > MAX_TEXT || !is_nameserver(text) {
-        return Err(ProfileError::Nameserver(format!("{text:.MAX_TEXT$}")));
+fn nameserver(document: &Document, span: &Value, text: &str) -> Option<String> {
+    let address = document.ok(span, values::name_server(text).map_err(ProfileError::Value))?;
+    if address != text || address.starts_with("http://") {
+        document.refer(span, Reference::NewValue(text.into()));
     }
-    doh_fault(text).map_or(Ok(text.into()), |fault| Err(ProfileError::Doh { url: text.into(), fault }))
+    Some(address)
 }
 
-fn domain(text: &str) -> Result<String, ProfileError> {
-    text.parse::<DnsName>().map(|name| name.to_string()).map_err(ProfileError::Domain)
+fn domain(document: &Document, span: &Value, text: &str) -> Option<String> {
+    let domain = document.ok(span, values::suffix(text).map_err(ProfileError::Value))?;
+    if text.parse::<DnsName>().is_err() {
+        document.refer(span, Reference::NewValue(text.into()));
+    }
+    Some(domain.map(|domain| domain.to_string()).unwrap_or_default())
 }

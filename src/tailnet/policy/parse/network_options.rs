@@ -1,11 +1,12 @@
 //! Parses the sections that configure all clients: `derpMap`, `extraDNSRecords` and `OneCGNATRoute`.
 
-use super::super::hujson::Document;
+use super::super::hujson::{Document, Reference};
 use super::super::network_options::NetworkOptions;
 use super::derp_map;
 use super::fields::Fields;
 use jsonc_parser::ast::Value;
-use quorumscale_state::DnsName;
+use quorumscale_dns::{RecordError, values};
+use quorumscale_state::{DnsName, RecordData};
 use std::net::IpAddr;
 
 /// Takes the network options from a policy's `sections`.
@@ -32,20 +33,24 @@ fn record<'a>(document: &Document<'a>, entry: &Value<'a>) -> Option<(DnsName, Ip
     let mut fields = Fields::of(document, entry, "an entry of \"extraDNSRecords\"")?;
     let [name, kind, value] = ["Name", "Type", "Value"].map(|field| fields.text(field).unwrap_or(("", entry)));
     fields.finish();
-    let is_ipv4 = match kind.0.to_ascii_uppercase().as_str() {
-        "" => None,
-        "A" => Some(true),
-        "AAAA" => Some(false),
-        _ => {
+    match values::address_record(name.0, kind.0, value.0) {
+        Ok(record) => {
+            if name.0.parse::<DnsName>().is_err() {
+                document.refer(name.1, Reference::NewValue(name.0.into()));
+            }
+            if RecordData::parse(kind.0, value.0).is_err() {
+                document.refer(value.1, Reference::NewValue(value.0.into()));
+            }
+            return Some(record);
+        }
+        Err(RecordError::Kind { .. }) => {
             let reason = "clients only resolve A and AAAA records";
             document.warn(kind.1, format_args!("extraDNSRecords: type {:?} has no effect: {reason}", kind.0));
-            return None;
         }
-    };
-    let parsed = name.0.parse::<DnsName>().map_err(|error| format!("extraDNSRecords: invalid \"Name\": {error}"));
-    let name = document.ok(name.1, parsed);
-    let address = value.0.parse().ok().filter(|ip: &IpAddr| is_ipv4.is_none_or(|is_ipv4| ip.is_ipv4() == is_ipv4));
-    let family = is_ipv4.map_or("IP", |is_ipv4| if is_ipv4 { "IPv4" } else { "IPv6" });
-    let address = address.ok_or_else(|| format!("extraDNSRecords: \"Value\" {:?} is not an {family} address", value.0));
-    name.zip(document.ok(value.1, address))
+        Err(RecordError::Name(error)) => {
+            document.error(name.1, format_args!("extraDNSRecords: invalid \"Name\": {error}"));
+        }
+        Err(error) => document.error(value.1, format_args!("extraDNSRecords: {error}")),
+    }
+    None
 }

@@ -125,3 +125,23 @@ fn upgrade_names_the_nodes_before_they_lose_forwarding() {
     assert!(warning.contains(&node.given_name) && warning.contains("stops on 1970-01-15"), "{warning}");
     assert!(!forwards(&state, end));
 }
+
+#[test]
+fn dns_values_that_the_previous_release_rejects_wait_for_the_upgrade() {
+    let profile = |field: &str, text: &str| json!({"dns": [{"users": ["alice@"], field: [text]}]});
+    let record = |name: &str, value: &str| json!({"extraDNSRecords": [{"Name": name, "Type": "A", "Value": value}]});
+    let (old, new) = (before_upgrade(), tailnet(&["alice"]));
+    for (policy, is_new) in [
+        (profile("searchDomains", "Corp.example."), false),
+        (profile("searchDomains", ".corp.example"), true),
+        (profile("nameservers", "9.9.9.9"), false),
+        (profile("nameservers", "http://100.64.0.9/dns-query"), true),
+        (record("a.example", "192.0.2.1"), false),
+        (record("a.example ", "192.0.2.1"), true),
+        (record("a.example", "fd00::1"), true),
+    ] {
+        let accepts =
+            |state: &State| Policy::diagnose(&policy.to_string(), state, &Budget::of(state)).errors.is_empty();
+        assert_eq!((accepts(&old), accepts(&new)), (!is_new, true), "{policy}");
+    }
+}

@@ -3,6 +3,7 @@
 //! Values are returned as they were written, because Terraform would report a normalized domain as a change.
 
 use quorumscale_config::key;
+use quorumscale_dns::values::normalize_suffix;
 use quorumscale_settings::TailnetSettings;
 use quorumscale_state::{DnsName, Nameserver, State as View};
 use schemars::JsonSchema;
@@ -74,7 +75,7 @@ impl DnsConfiguration {
         Self {
             nameservers: resolvers(None, &settings.get(view, key::DNS_NAMESERVERS_GLOBAL).into()),
             split_dns: split
-                .map(|(domain, list)| (domain.clone(), resolvers(Some(&normalize(domain)), list)))
+                .map(|(domain, list)| (domain.clone(), resolvers(Some(&normalize_suffix(domain)), list)))
                 .collect(),
             search_paths: settings.get(view, key::DNS_SEARCH_DOMAINS),
             preferences: DnsFlags {
@@ -89,7 +90,8 @@ impl DnsConfiguration {
 
     /// Adds name servers from `dns nameservers add`.
     pub fn with(mut self, added: &[Nameserver]) -> Self {
-        let mut spellings: BTreeMap<_, _> = self.split_dns.keys().map(|key| (normalize(key), key.clone())).collect();
+        let mut spellings: BTreeMap<_, _> =
+            self.split_dns.keys().map(|key| (normalize_suffix(key), key.clone())).collect();
         for Nameserver { domain, address, use_with_exit_node } in added {
             self.preferences.override_local_dns |= domain.is_none();
             let list = match domain.as_ref().map(DnsName::to_string) {
@@ -109,14 +111,10 @@ impl DnsConfiguration {
     /// Returns each name server with its normalized domain, which is `None` for a global one.
     pub fn resolvers(&self) -> impl Iterator<Item = (Option<String>, &DnsResolver)> {
         let split = self.split_dns.iter();
-        let split = split.flat_map(|(domain, list)| list.iter().map(|resolver| (Some(normalize(domain)), resolver)));
+        let split =
+            split.flat_map(|(domain, list)| list.iter().map(|resolver| (Some(normalize_suffix(domain)), resolver)));
         self.nameservers.iter().map(|resolver| (None, resolver)).chain(split)
     }
-}
-
-/// Returns a domain in the form in which clients receive it.
-pub fn normalize(domain: &str) -> String {
-    domain.trim().trim_matches('.').to_ascii_lowercase()
 }
 
 /// Returns the items of a list. A configuration file can also separate them with spaces.

@@ -4,8 +4,9 @@
 pub mod configuration;
 pub mod update;
 
-use configuration::{DnsConfiguration, GLOBAL, SPLIT, normalize, strings};
+use configuration::{DnsConfiguration, GLOBAL, SPLIT, strings};
 use quorumscale_config::settings::ValueSource;
+use quorumscale_dns::values::normalize_suffix;
 use quorumscale_settings::{ChangeError, Changes, CurrentValue, TailnetSettings};
 use quorumscale_state::State as View;
 use serde_json::Value;
@@ -58,6 +59,8 @@ pub fn removal(settings: &TailnetSettings, view: &View, domain: Option<&str>, ad
     kept.retain(|known| !is_removed(known));
     Some(match domain {
         None => Update { global: Some(NewResolver::list(kept)), ..Update::default() },
-        Some(domain) => Update { split: [(normalize(domain), NewResolver::list(kept))].into(), ..Update::default() },
+        Some(domain) => {
+            Update { split: [(normalize_suffix(domain), NewResolver::list(kept))].into(), ..Update::default() }
+        }
     })
 }

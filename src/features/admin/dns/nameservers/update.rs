@@ -5,17 +5,15 @@
 
 use super::configuration::{
     DnsConfiguration, DnsResolver, GLOBAL, MAGIC_DNS, OVERRIDE_LOCAL_DNS, SEARCH_DOMAINS, SPLIT, USE_WITH_EXIT_NODE,
-    normalize,
 };
 use quorumscale_config::key;
 use quorumscale_dns::exit_node_entry;
+use quorumscale_dns::values::{self, ValueError, normalize_suffix};
 use quorumscale_settings::{ChangeError, ChangeProblem, Changes, MAX_NAMESERVERS, MAX_SEARCH_DOMAINS, TailnetSettings};
 use quorumscale_state::{DnsName, Nameserver, State as View};
+use quorumscale_util::typed;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
-
-/// The maximum length of a name server's URL.
-const MAX_ADDRESS: usize = 255;
 
 /// The parts of the configuration that a request replaces.
 #[derive(Default)]
@@ -39,23 +37,27 @@ pub struct NewResolver {
 
 impl NewResolver {
     pub fn list(addresses: Vec<String>) -> Vec<Self> {
-        addresses.into_iter().map(|address| Self { address, use_with_exit_node: None }).collect()
+        addresses.iter().map(|address| Self::new(address, None)).collect()
+    }
+
+    fn new(address: &str, use_with_exit_node: Option<bool>) -> Self {
+        Self { address: typed::clean(address).into_owned(), use_with_exit_node }
     }
 }
 
 impl From<DnsResolver> for NewResolver {
     fn from(resolver: DnsResolver) -> Self {
-        Self { address: resolver.address, use_with_exit_node: Some(resolver.use_with_exit_node) }
+        Self::new(&resolver.address, Some(resolver.use_with_exit_node))
     }
 }
 
-/// A value that cannot be stored as it is. The settings check the syntax of addresses and domains.
+/// A value that cannot be stored as it is.
 #[derive(Debug, thiserror::Error)]
 pub enum UpdateError {
-    #[error("{0:?} is not a name server address: use IP, IP:PORT or an https:// URL of at most {MAX_ADDRESS} bytes")]
-    Address(String),
-    #[error("{0:?} is not a domain, such as corp.example.com")]
-    Domain(String),
+    #[error(transparent)]
+    Value(#[from] ValueError),
+    #[error("an empty text is not a domain: use a name such as corp.example, or \".\" for all names")]
+    BlankDomain,
     #[error("{0:?} is listed more than once: remove the duplicate")]
     Duplicate(String),
     #[error("{0} name servers exceed the limit of {MAX_NAMESERVERS}: remove some")]
@@ -72,9 +74,7 @@ impl Update {
         for list in lists() {
             let mut seen = BTreeSet::new();
             for NewResolver { address, .. } in list {
-                if !(1..=MAX_ADDRESS).contains(&address.len()) || address.contains(char::is_whitespace) {
-                    return Err(UpdateError::Address(address.clone()));
-                }
+                values::name_server(address)?;
                 if !seen.insert(address) {
                     return Err(UpdateError::Duplicate(address.clone()));
                 }
@@ -84,6 +84,11 @@ impl Update {
         if search_paths.len() > MAX_SEARCH_DOMAINS {
             return Err(UpdateError::TooManySearchPaths(search_paths.len()));
         }
+        // A request can remove a stored domain that is invalid.
+        let added = self.split.iter().filter(|(_, list)| !list.is_empty()).map(|(domain, _)| domain);
+        for domain in search_paths.iter().chain(added) {
+            values::suffix(domain)?;
+        }
         check_domains(search_paths.iter())?;
         check_domains(self.split.keys())
     }
@@ -92,8 +97,8 @@ impl Update {
     pub fn changes(&self, settings: &TailnetSettings, view: &View) -> Result<Changes, ChangeError> {
         let mut next = DnsConfiguration::of_settings(settings, view);
         let before = next.clone().with(&view.dns().nameservers);
-        let named: BTreeSet<_> = self.split.keys().map(|domain| normalize(domain)).collect();
-        let is_replaced = |domain: &str| self.removes_other_domains || named.contains(&normalize(domain));
+        let named: BTreeSet<_> = self.split.keys().map(|domain| normalize_suffix(domain)).collect();
+        let is_replaced = |domain: &str| self.removes_other_domains || named.contains(&normalize_suffix(domain));
         let (removed, kept): (Vec<Nameserver>, Vec<Nameserver>) =
             view.dns().nameservers.iter().cloned().partition(|server| {
                 server.domain.as_ref().map(DnsName::as_str).map_or(self.global.is_some(), is_replaced)
@@ -143,7 +148,7 @@ impl Update {
             next.nameservers = complete(None, global);
         }
         for (domain, list) in self.split.iter().filter(|(_, list)| !list.is_empty()) {
-            next.split_dns.insert(domain.clone(), complete(Some(normalize(domain)), list));
+            next.split_dns.insert(domain.clone(), complete(Some(normalize_suffix(domain)), list));
         }
     }
 }
@@ -155,11 +160,10 @@ fn check_count(count: usize) -> Result<(), UpdateError> {
 fn check_domains<'d>(domains: impl Iterator<Item = &'d String>) -> Result<(), UpdateError> {
     let mut seen = BTreeSet::new();
     for domain in domains {
-        let normalized = normalize(domain);
-        if normalized.is_empty() || domain.contains(char::is_whitespace) {
-            return Err(UpdateError::Domain(domain.clone()));
+        if domain.trim().is_empty() {
+            return Err(UpdateError::BlankDomain);
         }
-        if !seen.insert(normalized) {
+        if !seen.insert(normalize_suffix(domain)) {
             return Err(UpdateError::Duplicate(domain.clone()));
         }
     }
