@@ -171,7 +171,7 @@ fn time(flag: &str, text: &str, time_of_day: Duration) -> Result<Option<Timestam
     if let Some(time) = go_format::time(text).ok().or_else(date) {
         return Ok(Some(time));
     }
-    let age = duration::prometheus(text).map_err(|error| {
+    let age = duration::any(text).map_err(|error| {
         Error::message(format!("invalid {flag}: {error}; use a value such as 24h, 2027-01-02 or 2027-01-02T03:04:05Z"))
     })?;
     Timestamp::now()

@@ -58,7 +58,7 @@ impl SourceArgs {
 }
 
 fn parse_time(text: &str) -> Result<Time, Error> {
-    let ago = quorumscale_config::duration::prometheus(text).ok().map(|age| Time::now() - age);
+    let ago = quorumscale_config::duration::any(text).ok().map(|age| Time::now() - age);
     // Tables print times in this form, in UTC.
     let listed = || jiff::Timestamp::strptime("%Y-%m-%d %H:%M:%S %z", format!("{text} +0000")).ok();
     let problem = match ago.or_else(|| text.parse().ok().or_else(listed).map(Time::from_jiff)) {

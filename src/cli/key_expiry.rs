@@ -7,8 +7,7 @@ use quorumscale_config::duration;
 
 /// Parses a duration and returns the time that far in the future.
 pub(super) fn from_now(text: &str) -> Result<String, Error> {
-    let lifetime =
-        duration::prometheus(text).map_err(|error| Error::message(format!("invalid --expiration: {error}")))?;
+    let lifetime = duration::any(text).map_err(|error| Error::message(format!("invalid --expiration: {error}")))?;
     let time = jiff::Timestamp::now().checked_add(lifetime);
     let time = time.map_err(|_| Error::message(format!("invalid --expiration: {text:?} is too long")))?;
     Ok(time.to_string())

@@ -154,7 +154,7 @@ fn provider_expiry(reader: &mut Reader) -> Option<String> {
     let has_provider = reader.non_empty("oidc.issuer").is_some();
     let by_token = reader.get(key::OIDC_USE_EXPIRY_FROM_TOKEN);
     let expiry = reader.non_empty("oidc.expiry").unwrap_or_else(|| "180d".into());
-    let never_expires = duration::prometheus(&expiry).is_ok_and(|expiry| expiry.is_zero());
+    let never_expires = duration::any(&expiry).is_ok_and(|expiry| expiry.is_zero());
     (has_provider && !by_token && !never_expires && !reader.is_set("node.expiry")).then_some(expiry)
 }
 

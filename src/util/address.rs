@@ -22,13 +22,27 @@ pub fn url(text: &str) -> Result<Uri, UrlError> {
 
 /// Returns true for a host name or an IP address without a scheme or a port.
 pub fn is_host(text: &str) -> bool {
-    text.parse::<std::net::IpAddr>().is_ok()
-        || !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._".contains(&byte))
+    let is_label = |label: &str| {
+        let is_plain = label.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte));
+        is_plain && (1..=63).contains(&label.len()) && !label.starts_with('-') && !label.ends_with('-')
+    };
+    let name = text.strip_suffix('.').unwrap_or(text);
+    text.parse::<std::net::IpAddr>().is_ok() || name.len() <= 253 && name.split('.').all(is_label)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn host_is_an_address_or_has_valid_labels() {
+        for text in ["fd00::1", "relay", "Relay_1.example."] {
+            assert!(is_host(text), "{text:?}");
+        }
+        for text in ["", ".", "a..example", ".example", "-a.example", "a.example:443", "a b"] {
+            assert!(!is_host(text), "{text:?}");
+        }
+    }
 
     #[test]
     fn url_needs_a_host_and_a_usable_port() {

@@ -37,7 +37,7 @@ pub(super) struct Status {
 }
 
 fn parse_wait(text: &str) -> Result<Duration, &'static str> {
-    duration::prometheus(text).map_err(|_| "expected a duration such as 5m, or 0")
+    duration::any(text).map_err(|_| "expected a duration such as 5m, or 0")
 }
 
 pub(super) async fn run(context: &mut Context<'_>, Status { name, retry }: Status) -> Result<(), Error> {

@@ -31,7 +31,7 @@ pub(super) async fn resize(context: &mut Context<'_>, args: &Resize) -> Result<(
         args.replicas.as_ref().ok_or_else(|| Error::message("missing argument: specify the number of REPLICAS"))?;
     let size = formation::parse_size(size).map_err(|error| invalid("REPLICAS", size, error))?;
     let (addresses, secret_path) = peers(context, args)?;
-    let time_limit = duration::prometheus(&args.timeout).map_err(|error| invalid("--timeout", &args.timeout, error))?;
+    let time_limit = duration::any(&args.timeout).map_err(|error| invalid("--timeout", &args.timeout, error))?;
     let resized = formation::resize(&addresses, &secret_path, size, time_limit).await;
     resized.map_err(|error| Error::message(format!("cannot change the number of replicas to {size}: {error}")))?;
     context.show(format!("The StatefulSet can now be scaled to {size}"), &json!({ "replicas": size }))

@@ -51,7 +51,7 @@ pub(super) async fn run(context: &mut Context<'_>, args: &Wait) -> Result<(), Er
             return Err(Error::message(format!("invalid --for {other:?}: use healthy, caught-up or safe-to-stop")));
         }
     };
-    let time_limit = duration::prometheus(&args.timeout)
+    let time_limit = duration::any(&args.timeout)
         .map_err(|error| Error::message(format!("invalid --timeout {:?}: {error}", args.timeout)))?;
     let (client, started_at) = (context.client()?, Instant::now());
     let mut shown = String::new();

@@ -201,7 +201,7 @@ fn workday(args: &Swarm) -> Result<Option<WorkdayPlan>, Error> {
 }
 
 fn time(flag: &str, text: &str) -> Result<Duration, Error> {
-    duration::prometheus(text).map_err(|error| Error::message(format!("invalid {flag}: {error}")))
+    duration::any(text).map_err(|error| Error::message(format!("invalid {flag}: {error}")))
 }
 
 fn bounded(flag: &str, value: u64, max: u64) -> Result<usize, Error> {

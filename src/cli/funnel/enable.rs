@@ -53,7 +53,7 @@ struct Enabled {
 
 pub(super) async fn run(context: &mut Context<'_>, args: Enable) -> Result<(), Error> {
     let wait = &args.wait;
-    let wait = duration::prometheus(wait)
+    let wait = duration::any(wait)
         .map_err(|_| Error::message(format!("invalid --wait {wait:?}: expected a duration such as 5m, or 0")))?;
     let client = context.client()?;
     let body = setup(context, &client, &args).await?;

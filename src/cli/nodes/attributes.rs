@@ -135,7 +135,7 @@ fn typed(text: &str) -> Value {
 }
 
 fn expiry(text: &str) -> Result<Timestamp, Error> {
-    let after = duration::prometheus(text).ok().map(|lifetime| (Time::now() + lifetime).to_jiff());
+    let after = duration::any(text).ok().map(|lifetime| (Time::now() + lifetime).to_jiff());
     after.or_else(|| go_format::time(text).ok()).ok_or_else(|| {
         Error::message(format!(
             "invalid --expiry {text:?}: expected a duration such as 8h, or a time such as 2027-01-02T03:04:05Z"

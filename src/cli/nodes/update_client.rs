@@ -49,7 +49,7 @@ impl UpdateClient {
         let wait = match &self.wait {
             None if self.selection.is_single_id() => Duration::ZERO,
             None => DEFAULT_WAIT,
-            Some(text) => duration::prometheus(text).map_err(|_| {
+            Some(text) => duration::any(text).map_err(|_| {
                 Error::message(format!("invalid --wait {text:?}: expected a duration such as 5m, or 0"))
             })?,
         };

@@ -253,8 +253,7 @@ async fn merge(context: &mut Context<'_>, user: &Identifier, into: &Identifier) 
 }
 
 async fn set_end_date(context: &mut Context<'_>, user: &Identifier, time: String) -> Result<(), Error> {
-    let relative =
-        quorumscale_config::duration::prometheus(&time).ok().and_then(|it| Timestamp::now().checked_add(it).ok());
+    let relative = quorumscale_config::duration::any(&time).ok().and_then(|it| Timestamp::now().checked_add(it).ok());
     let end = match relative.or(time.parse().ok()).or(format!("{time}T00:00:00Z").parse().ok()) {
         Some(end) => format!("{end:.0}"),
         None if time == "never" => time,

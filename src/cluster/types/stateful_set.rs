@@ -51,8 +51,6 @@ impl std::str::FromStr for PeerAddress {
 pub fn is_host_port(text: &str) -> bool {
     text.parse::<SocketAddr>().is_ok()
         || text.split_once(':').is_some_and(|(host, port)| {
-            let host_is_plain =
-                !host.is_empty() && host.bytes().all(|b| b.is_ascii_alphanumeric() || b"-._".contains(&b));
-            host_is_plain && port.parse::<u16>().is_ok_and(|port| port != 0)
+            quorumscale_util::address::is_host(host) && port.parse::<u16>().is_ok_and(|port| port != 0)
         })
 }

@@ -189,7 +189,7 @@ pub(crate) fn prefixes(reader: &mut Reader) -> Prefixes {
 
 pub(crate) fn node(reader: &mut Reader) -> NodeRules {
     let text = reader.text_or_default("node.expiry");
-    let expiry = duration::prometheus(&text).unwrap_or_else(|error| {
+    let expiry = duration::any(&text).unwrap_or_else(|error| {
         reader.problem("node.expiry", &text, format_args!("{error}: use a value such as 90d, or 0 to disable expiry"));
         Duration::ZERO
     });

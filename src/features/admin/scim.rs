@@ -129,11 +129,11 @@ impl NewConnection {
     }
 
     fn domain(&self) -> Result<String, OperationError> {
-        let is_label = |label: &str| !label.is_empty() && label.bytes().all(|b| b.is_ascii_alphanumeric() || b == b'-');
-        let is_valid = self.domain.len() <= 253 && self.domain.contains('.') && self.domain.split('.').all(is_label);
+        // As in `oidc.allowed_domains`, the domain may be written like the end of an address.
+        let domain = quorumscale_dns::values::name(self.domain.strip_prefix('@').unwrap_or(&self.domain));
         let invalid =
             || OperationError::conflict(format!("{:?} is not a domain: use a name such as example.com", self.domain));
-        is_valid.then(|| self.domain.to_ascii_lowercase()).ok_or_else(invalid)
+        domain.ok().map(|domain| domain.to_string()).filter(|domain| domain.contains('.')).ok_or_else(invalid)
     }
 
     fn issuer(&self, options: &Options, current: Option<&Directory>) -> Result<String, OperationError> {

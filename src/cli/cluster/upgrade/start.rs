@@ -39,7 +39,7 @@ pub(super) struct Start {
 }
 
 fn seconds(text: &str) -> Result<u64, DurationError> {
-    duration::prometheus(text).map(|wait| wait.as_secs())
+    duration::any(text).map(|wait| wait.as_secs())
 }
 
 pub(super) async fn run(context: &mut Context<'_>, args: &Start) -> Result<(), Error> {

@@ -50,7 +50,7 @@ fn candidates<'v>(view: &'v View, owners: &'v Selection) -> impl Iterator<Item =
 pub fn preview(options: &Options, view: &View, query: &CleanupQuery) -> Result<CleanupPreview, OperationError> {
     let after = match query.after.as_str() {
         "" => options.setting(key::NODE_CLEANUP_AFTER),
-        text => duration::prometheus(text).map_err(|error| match error {
+        text => duration::any(text).map_err(|error| match error {
             duration::DurationError::Range => {
                 OperationError::conflict(format!("{text} is too long: use a duration such as 30d"))
             }

@@ -4,9 +4,8 @@ use super::super::hujson::{Document, Reference};
 use super::super::network_options::RelayChanges;
 use super::fields::Fields;
 use jsonc_parser::ast::Value;
-use quorumscale_state::DnsName;
 use quorumscale_tailcfg::{DerpNode, DerpRegion};
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use std::net::{Ipv4Addr, Ipv6Addr};
 use std::str::FromStr;
 
 /// The maximum number of regions, and of relays in a region. Every client probes every region.
@@ -72,7 +71,7 @@ fn relay<'a>(document: &Document<'a>, region_id: u32, value: &Value<'a>) -> Opti
     let mut fields = Fields::of(document, value, "a node in \"derpMap\"")?;
     check_region_id(&mut fields, region_id);
     let (host_name, span) = fields.text("HostName").unwrap_or(("", value));
-    if host_name.parse::<IpAddr>().is_err() && host_name.parse::<DnsName>().is_err() {
+    if !quorumscale_util::address::is_host(host_name) {
         let expected = "a DNS name or an IP address, without a scheme or a port";
         document.error(span, format_args!("derpMap: \"HostName\" {host_name:?} must be {expected}"));
     }

@@ -98,7 +98,7 @@ impl MachineQuery {
             status: choice(&self.status)?,
             property: choice(&self.property)?,
             expires_within: parsed("expiresWithin", "a duration such as 30d", &self.expires_within, |text| {
-                quorumscale_util::duration::prometheus(text).ok()
+                quorumscale_util::duration::any(text).ok()
             })?,
             client_version: parsed("clientVersion", "a version such as 1.102", &self.client_version, version_start)?,
             older_than: parsed("olderThan", "a version such as 1.102.0", &self.older_than, |text| text.parse().ok())?,
