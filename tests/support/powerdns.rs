@@ -27,16 +27,16 @@ impl PowerDns {
 
     /// Like [`Self::start_at`], through a command that runs its arguments, such as `nsenter`.
     pub async fn start_through(runner: Command, address: SocketAddr) -> Self {
-        Self::run(runner, address, "NATIVE", &[]).await
+        Self::run(runner, address, "NATIVE", &[], "").await
     }
 
     /// Starts a primary server whose zone has no `SOA-EDIT-API`, like one from `pdnsutil`. Each record has a name, a
     /// type and a value, and gets a TTL of an hour.
-    pub async fn start_primary(runner: Command, address: SocketAddr, records: &[[&str; 3]]) -> Self {
-        Self::run(runner, address, "MASTER", records).await
+    pub async fn start_primary(runner: Command, address: SocketAddr, records: &[[&str; 3]], secondary: &str) -> Self {
+        Self::run(runner, address, "MASTER", records, secondary).await
     }
 
-    async fn run(mut runner: Command, address: SocketAddr, kind: &str, records: &[[&str; 3]]) -> Self {
+    async fn run(mut runner: Command, address: SocketAddr, kind: &str, records: &[[&str; 3]], secondary: &str) -> Self {
         let dir = tempfile::tempdir().expect("a directory");
         let (path, ip) = (dir.path().display(), address.ip());
         let soa = ["example.com", "SOA", "ns.example.com hostmaster.example.com 1 3600 60 3600 1"];
@@ -51,7 +51,7 @@ impl PowerDns {
         let flags = format!(
             "--no-config --socket-dir={path} --launch=gsqlite3 --gsqlite3-database={path}/db --local-address={address} \
              --api --api-key={TOKEN} --webserver-address={ip} --webserver-allow-from=127.0.0.0/8,10.0.0.0/8,192.168.1.0/24 \
-             --primary --allow-axfr-ips=192.168.1.0/24 --security-poll-suffix="
+             --primary --also-notify={secondary} --allow-axfr-ips=192.168.1.0/24 --security-poll-suffix="
         );
         let process =
             Process::start(runner.arg("/usr/sbin/pdns_server").args(flags.split(' ')), &dir.path().join("log"));

@@ -29,10 +29,19 @@ pub fn plain(name: &Name) -> String {
     name.to_ascii().trim_end_matches('.').to_ascii_lowercase()
 }
 
-/// Returns a server's complete response, whatever its code. The future is boxed, so that other crates don't compile the
-/// transports again.
+fn request(name: &Name, kind: RecordType, wants_recursion: bool) -> DnsRequest {
+    let mut options = DnsRequestOptions::default();
+    options.recursion_desired = wants_recursion;
+    DnsRequest::from_query(Query::query(name.clone(), kind), options)
+}
+
+/// Returns a server's complete response, whatever its code.
 pub fn query(server: SocketAddr, name: &Name, kind: RecordType) -> BoxFuture<'static, Option<Message>> {
-    let request = DnsRequest::from_query(Query::query(name.clone(), kind), DnsRequestOptions::default());
+    send(server, request(name, kind, true))
+}
+
+/// The future is boxed, so that other crates don't compile the transports again.
+fn send(server: SocketAddr, request: DnsRequest) -> BoxFuture<'static, Option<Message>> {
     let exchange = async move {
         let context = PoolContext::new(ResolverOpts::default(), TlsConfig::new().ok()?);
         // The provider's background tasks run until it is dropped.
@@ -58,9 +67,27 @@ pub async fn first(
     kind: RecordType,
     is_usable: &(dyn Fn(&Message) -> bool + Sync),
 ) -> Option<(SocketAddr, Message)> {
+    race(servers, request(name, kind, true), is_usable).await
+}
+
+/// Like [`first`], but a server that is also a resolver returns its referral instead of following it.
+pub async fn first_without_recursion(
+    servers: &[SocketAddr],
+    name: &Name,
+    kind: RecordType,
+    is_usable: &(dyn Fn(&Message) -> bool + Sync),
+) -> Option<(SocketAddr, Message)> {
+    race(servers, request(name, kind, false), is_usable).await
+}
+
+async fn race(
+    servers: &[SocketAddr],
+    request: DnsRequest,
+    is_usable: &(dyn Fn(&Message) -> bool + Sync),
+) -> Option<(SocketAddr, Message)> {
     let mut attempts = Vec::new();
     for server in servers.iter().copied() {
-        attempts.push(query(server, name, kind).map(move |response| {
+        attempts.push(send(server, request.clone()).map(move |response| {
             let response = response.filter(|it| is_answer(it) && is_usable(it));
             response.map(|response| (server, response)).ok_or(())
         }));

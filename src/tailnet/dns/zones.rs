@@ -2,9 +2,13 @@
 //!
 //! A local resolver may answer for the domain itself, have an internal copy of it, or not support NS queries for it. It
 //! therefore only supplies the servers of the highest domain that it knows, such as `com`, and the search follows their
-//! referrals. A recursive resolver library would need the root servers, and would hide which server has which records.
+//! referrals.
+//!
+//! The recursor of `hickory-resolver` 0.26 cannot replace this search. It returns neither a zone's servers nor the
+//! parent's referral, ignores the authoritative flag, and turns a lame server's referral to the root into NXDOMAIN.
 
 use crate::lookup::{self, PORT, is_authoritative, name_servers_in};
+use crate::public_name::is_public;
 use futures::FutureExt;
 use futures::future::{BoxFuture, join_all};
 use hickory_proto::op::Message;
@@ -62,8 +66,10 @@ pub async fn of(name: &Name) -> Zones {
 
 async fn search(name: &Name) -> Zones {
     let mut cuts = known_cuts(name).await.into_iter();
-    let find = async |cut: Option<Cut>| describe(name, descend(name, cut?, Goal::Zone, true).await?).await;
-    let (public, local) = tokio::join!(find(cuts.next()), find(cuts.next_back()));
+    let find = async |cut: Option<Cut>, hosts: Hosts| {
+        describe(name, descend(name, cut?, Goal::Zone, hosts).await?, hosts).await
+    };
+    let (public, local) = tokio::join!(find(cuts.next(), Hosts::Public), find(cuts.next_back(), Hosts::Local));
     let is_other = |local: &Zone| public.as_ref().is_none_or(|it| it.name != local.name || it.primary != local.primary);
     Zones { internal: local.filter(is_other), public }
 }
@@ -71,7 +77,7 @@ async fn search(name: &Name) -> Zones {
 /// Returns the hosts to which a domain's parent delegates it, or `None` if the parent's servers don't respond.
 pub async fn delegation(domain: &Name) -> Option<Vec<Name>> {
     let cut = known_cuts(domain).await.into_iter().next().filter(|(zone, _)| zone != domain)?;
-    let found = descend(domain, cut, Goal::Referral, true).await?;
+    let found = descend(domain, cut, Goal::Referral, Hosts::Public).await?;
     let hosts = name_servers_in(&found.response, domain);
     // A resolver that intercepts the query has no SOA record for its local names.
     let is_denied = found.response.all_sections().any(|it| it.record_type().is_soa() && it.name != *domain);
@@ -100,6 +106,15 @@ enum Goal {
     Referral,
 }
 
+/// Which addresses to use for a name server that has no glue.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Hosts {
+    /// Those from the local resolver.
+    Local,
+    /// Those in the host's own zone, if the local resolver has no public one. It may answer for that domain too.
+    Public,
+}
+
 /// The last response of a search, and the zone and servers that it is from.
 struct Found {
     zone: Name,
@@ -108,11 +123,11 @@ struct Found {
 }
 
 /// Follows referrals. Each one must lead closer to the name, so the search is bounded.
-fn descend(name: &Name, cut: Cut, goal: Goal, may_search_hosts: bool) -> BoxFuture<'_, Option<Found>> {
+fn descend(name: &Name, cut: Cut, goal: Goal, hosts: Hosts) -> BoxFuture<'_, Option<Found>> {
     Box::pin(async move {
         let (mut zone, mut referral) = cut;
         loop {
-            let servers = servers_in(&referral, &zone, may_search_hosts).await;
+            let servers = servers_in(&referral, &zone, hosts).await;
             let child_in = |response: &Message| {
                 let cuts = response.authorities.iter().filter(|it| it.record_type() == RecordType::NS);
                 let child = cuts.map(|it| &it.name).find(|it| **it != zone && zone.zone_of(it) && it.zone_of(name));
@@ -120,9 +135,10 @@ fn descend(name: &Name, cut: Cut, goal: Goal, may_search_hosts: bool) -> BoxFutu
             };
             let is_usable = |response: &Message| is_authoritative(response) || child_in(response).is_some();
             let (all, mut response) = (Vec::from_iter(servers.values().cloned()), None);
-            for batch in all.chunks(PARENT_SERVERS).take(2) {
+            for batch in all.chunks(PARENT_SERVERS) {
                 if response.is_none() {
-                    response = lookup::first(&batch.concat(), name, RecordType::SOA, &is_usable).await;
+                    response =
+                        lookup::first_without_recursion(&batch.concat(), name, RecordType::SOA, &is_usable).await;
                 }
             }
             let (_, response) = response?;
@@ -135,7 +151,7 @@ fn descend(name: &Name, cut: Cut, goal: Goal, may_search_hosts: bool) -> BoxFutu
 }
 
 /// Adds the servers that only the zone itself lists, because resolvers use those too.
-async fn describe(name: &Name, Found { zone, mut servers, response }: Found) -> Option<Zone> {
+async fn describe(name: &Name, Found { zone, mut servers, response }: Found, hosts: Hosts) -> Option<Zone> {
     // A server that also has a child zone responds from that zone, without a referral.
     let apex = response.all_sections().find(|it| it.record_type().is_soa() && it.name.zone_of(name));
     let zone = apex.map(|it| it.name.clone()).filter(|apex| zone.zone_of(apex)).unwrap_or(zone);
@@ -143,30 +159,32 @@ async fn describe(name: &Name, Found { zone, mut servers, response }: Found) -> 
     let read = |kind| lookup::first(&addresses, &zone, kind, &is_authoritative);
     let (soa, listed) = tokio::join!(read(RecordType::SOA), read(RecordType::NS));
     let RData::SOA(soa) = soa?.1.answers.into_iter().next()?.data else { return None };
-    servers.extend(servers_in(&listed?.1, &zone, true).await);
+    for (host, addresses) in servers_in(&listed?.1, &zone, hosts).await {
+        // The local resolver's address must not replace the parent's glue.
+        servers.entry(host).or_insert(addresses);
+    }
     Some(Zone { name: zone, primary: soa.mname, servers })
 }
 
-async fn servers_in(response: &Message, zone: &Name, may_search_hosts: bool) -> Servers {
+async fn servers_in(response: &Message, zone: &Name, hosts: Hosts) -> Servers {
     let locate = async |host: Name| {
         let glue = response.additionals.iter().filter(|it| it.name == host).filter_map(|it| it.data.ip_addr());
         let mut addresses = Vec::from_iter(glue);
         if addresses.is_empty() {
             addresses = lookup::host_addresses(&host.to_ascii()).await;
-        }
-        // The host can be in another domain that the local resolver answers for.
-        if addresses.is_empty() && may_search_hosts {
-            addresses = search_host(&host).await.unwrap_or_default();
+            if hosts == Hosts::Public && !addresses.iter().any(is_public) {
+                addresses = search_host(&host).await.filter(|found| !found.is_empty()).unwrap_or(addresses);
+            }
         }
         addresses.sort();
         (host, Vec::from_iter(addresses.into_iter().take(MAX_ADDRESSES).map(|ip| SocketAddr::new(ip, PORT))))
     };
-    let hosts = Vec::from_iter(name_servers_in(response, zone).into_iter().take(MAX_SERVERS).map(&locate));
-    join_all(hosts).await.into_iter().filter(|(_, addresses)| !addresses.is_empty()).collect()
+    let searches = Vec::from_iter(name_servers_in(response, zone).into_iter().take(MAX_SERVERS).map(&locate));
+    join_all(searches).await.into_iter().filter(|(_, addresses)| !addresses.is_empty()).collect()
 }
 
 async fn search_host(host: &Name) -> Option<Vec<std::net::IpAddr>> {
-    let found = descend(host, known_cuts(host).await.into_iter().next()?, Goal::Zone, false).await?;
+    let found = descend(host, known_cuts(host).await.into_iter().next()?, Goal::Zone, Hosts::Local).await?;
     let servers = Vec::from_iter(found.servers.into_values().flatten());
     let read = |kind| lookup::first(&servers, host, kind, &is_authoritative);
     let (v4, v6) = tokio::join!(read(RecordType::A), read(RecordType::AAAA));

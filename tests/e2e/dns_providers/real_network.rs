@@ -41,25 +41,24 @@ impl Site {
         let [primary, secondary, one, two, three] =
             [PRIMARY, SECONDARY, host_of(1), host_of(2), host_of(3)].map(|host| address_of(host).to_string());
 
-        // Only the zone itself lists its secondary.
-        let glue = format!("example NS ns.example\nns.example A {primary}");
+        // Only the zone itself lists its secondary, without glue. The local resolver has a wrong address for it.
+        let glue = format!("example NS ns.example\nns.example A {primary}\nns.hoster A {secondary}");
         let com = Knot::start_zone(lan.command(COM), port(COM), "com", &glue).await;
         let records = [
             ["example.com", "NS", "ns.example.com"],
-            ["example.com", "NS", "ns2.example.com"],
+            ["example.com", "NS", "ns.hoster.com"],
             ["ns.example.com", "A", &primary],
-            ["ns2.example.com", "A", &secondary],
             ["own.example.com", "NS", NAME],
             [NAME, "A", &one],
             [NAME, "A", &two],
             [NAME, "A", &three],
         ];
-        let power_dns = PowerDns::start_primary(lan.command(PRIMARY), port(PRIMARY), &records).await;
+        let power_dns = PowerDns::start_primary(lan.command(PRIMARY), port(PRIMARY), &records, &secondary).await;
         let knot = Knot::start_secondary(lan.command(SECONDARY), port(SECONDARY), port(PRIMARY).ip()).await;
 
         let flags = format!(
             "--no-daemon --conf-file=/dev/null --no-resolv --no-hosts --server={} --local=/example.com/ \
-             --server=/net.example.com/127.0.0.1#5353 --host-record={NAME},{one}",
+             --address=/hoster.com/127.0.0.2 --server=/net.example.com/127.0.0.1#5353 --host-record={NAME},{one}",
             address_of(COM)
         );
         let start = |command: &mut Command, log: &str| Process::start(command, &lan.dir().join(log));
