@@ -1,23 +1,14 @@
 //! Keeps a new cluster empty while another server's data may still have to be imported. The first user or node would
 //! take an old one's name or address, and make the import impossible.
 //!
-//! The server decides when to hold. This module applies that decision to every write of this replica, and tracks
-//! whether any client can have received the Noise key from it.
+//! Each replica judges the files that it can see, and reports its decision. This module applies the strictest one to
+//! every write, and tracks whether any client can have received the Noise key from this replica.
 
 use crate::{Cluster, Unavailable};
-use quorumscale_state::{AuditAuthor, Command, Proposal, State};
+use quorumscale_state::{AdmissionHold, AuditAuthor, Command, Proposal, State};
 use std::net::IpAddr;
 use std::sync::{Mutex, OnceLock, PoisonError};
 use tokio::sync::watch;
-
-/// The writes to refuse.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Hold {
-    /// Logins, and everything that an import would conflict with.
-    Everyone,
-    /// Only logins, so that an admin can still start without the data.
-    Logins,
-}
 
 /// Whether clients can know the public half of a Noise key that this server did not generate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -39,7 +30,7 @@ impl KeyExposure {
 
 #[derive(Default)]
 pub(crate) struct ImportHold {
-    hold: Mutex<Option<Hold>>,
+    hold: Mutex<Option<AdmissionHold>>,
     key: OnceLock<watch::Sender<KeyExposure>>,
 }
 
@@ -65,8 +56,15 @@ fn conflicts(state: &State) -> [bool; 5] {
 }
 
 impl Cluster {
-    pub fn hold_for_import(&self, hold: Option<Hold>) {
+    pub fn hold_for_import(&self, hold: Option<AdmissionHold>) {
         *self.replica.import_hold.hold.lock().unwrap_or_else(PoisonError::into_inner) = hold;
+    }
+
+    /// Returns the hold that this replica's own evidence calls for.
+    pub fn own_import_hold(&self) -> Option<AdmissionHold> {
+        let ImportHold { hold, key } = &self.replica.import_hold;
+        let has_earlier_clients = key.get().is_some_and(|key| matches!(*key.borrow(), KeyExposure::UsedEarlier(_)));
+        has_earlier_clients.then_some(AdmissionHold::Everyone).or(*hold.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
     /// Withholds the Noise key from clients until the returned value is no longer secret.
@@ -96,19 +94,20 @@ impl Cluster {
     }
 
     pub(crate) fn check_import_hold(&self, command: &Command) -> Result<(), Unavailable> {
-        let ImportHold { hold, key } = &self.replica.import_hold;
-        let has_earlier_clients = key.get().is_some_and(|key| matches!(*key.borrow(), KeyExposure::UsedEarlier(_)));
-        let hold = *hold.lock().unwrap_or_else(PoisonError::into_inner);
-        let Some(hold) = has_earlier_clients.then_some(Hold::Everyone).or(hold) else { return Ok(()) };
         let state = self.root_view();
         if is_in_service(&state) || matches!(command, Command::Import { .. }) {
             return Ok(());
         }
+        // This replica's own report may be from before a restart.
+        let of_others = state.access_reports().filter(|(id, _)| *id != self.id()).map(|(_, access)| access.import_hold);
+        let Some(hold) = of_others.fold(self.own_import_hold(), Ord::max) else { return Ok(()) };
         let is_login = matches!(command, Command::StartLogin(_) | Command::StartBoundedLogin { .. })
             || self.author() == Some(AuditAuthor::ProviderUser);
         let alternative = match hold {
-            Hold::Everyone if is_login || self.adds_conflict(&state, command) => "set import_on_start to false",
-            Hold::Logins if is_login && is_empty(&state) => "create a user",
+            AdmissionHold::Everyone if is_login || self.adds_conflict(&state, command) => {
+                "set import_on_start to false"
+            }
+            AdmissionHold::Logins if is_login && is_empty(&state) => "create a user",
             _ => return Ok(()),
         };
         // Unauthenticated clients see this, so the paths are only in the status.

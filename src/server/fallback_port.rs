@@ -34,8 +34,6 @@ use tower::ServiceExt;
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// The file in `data_dir` that exists while the port belongs to another program.
 const TAKEN_FILE: &str = "fallback-port-taken";
-/// The file in `data_dir` that exists once a client has needed the port, although `server_url` suggests that none does.
-const NEEDED_FILE: &str = "fallback-port-needed";
 /// How long that program may be stopped before it loses the port.
 const RESERVED_FOR: Duration = Duration::from_secs(10 * 60);
 
@@ -47,9 +45,6 @@ pub struct FallbackPort {
     taken_file: PathBuf,
     /// When another program was last seen on the port.
     taken_at: Option<Instant>,
-    needed_file: PathBuf,
-    /// Whether a client has logged in with a host name for a private `server_url`.
-    has_named_clients: bool,
     listener: Option<Arc<TcpListener>>,
     /// The address while it is open. Funnel then gets its connections from this listener.
     open: watch::Sender<Option<SocketAddr>>,
@@ -81,20 +76,8 @@ impl FallbackPort {
     pub fn new(file: &Config, config: LiveConfig, cluster: Cluster) -> Self {
         let taken_file = file.data_dir.join(TAKEN_FILE);
         let taken_at = taken_file.exists().then(Instant::now);
-        let needed_file = file.data_dir.join(NEEDED_FILE);
-        let has_named_clients = needed_file.exists();
         let (address, open) = (address(file), watch::Sender::new(None));
-        let mut port = Self {
-            cluster,
-            config,
-            address,
-            taken_file,
-            taken_at,
-            needed_file,
-            has_named_clients,
-            listener: None,
-            open,
-        };
+        let mut port = Self { cluster, config, address, taken_file, taken_at, listener: None, open };
         // The first check reports the error.
         let _ = port.reconcile();
         port
@@ -127,16 +110,17 @@ impl FallbackPort {
         }
     }
 
-    /// Keeps the port open from now on. After a restart, these clients could not connect to show that they need it.
-    fn remember_named_clients(&mut self) {
+    /// Keeps the port open on all replicas from now on. After a restart or a failover, these clients could not connect
+    /// to show that they need it.
+    fn remember_named_clients(&self) {
         let url = self.config.borrow().server_url.clone();
-        if !url.is_https() && url.reconnects() && !std::mem::replace(&mut self.has_named_clients, true) {
-            let _ = std::fs::write(&self.needed_file, "");
+        if !url.is_https() && url.reconnects() {
+            self.cluster.note_named_clients();
         }
     }
 
     fn is_needed(&self) -> bool {
-        let needs_port = |url: &ServerUrl| !url.reconnects() || self.has_named_clients && !url.is_https();
+        let needs_port = |url: &ServerUrl| !url.reconnects() || !url.is_https() && self.cluster.has_named_clients();
         let former_needs_port = |url: &str| url.parse::<ServerUrl>().is_ok_and(|url| needs_port(&url));
         let serves_clients = !self.cluster.is_witness(self.cluster.id()) && !self.cluster.is_removed();
         serves_clients

@@ -20,11 +20,13 @@ use quorumscale_import::headscale::{self, Found, ReadError, Sources};
 use quorumscale_state::PackedImport;
 use quorumscale_util::supervisor::spawn_cancellable;
 use std::error::Error;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 
 const BOOTSTRAP_TIMEOUT: Duration = Duration::from_secs(30);
+/// A Noise key that was written this long before the server's first start was not provisioned for it.
+const OLD_KEY: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 
 /// Refuses to start without data after an import. This runs first, so that the refusal leaves no store behind.
 pub fn check_data(config: &Config) -> Result<(), StartError> {
@@ -77,18 +79,29 @@ struct Takeover {
     /// False if `import_on_start` is off.
     is_wanted: bool,
     has_noise_key: bool,
+    /// Whether the key's age suggests an earlier server. Its clients look like new ones once they have restarted.
+    has_old_key: bool,
+}
+
+/// Returns how long before the creation of the server's store the key was written.
+fn key_age(key: &Path, data_dir: &Path) -> Option<Duration> {
+    let store = data_dir.join("store").metadata().ok()?;
+    let created = store.created().or_else(|_| store.modified()).ok()?;
+    created.duration_since(key.metadata().ok()?.modified().ok()?).ok()
 }
 
 impl Takeover {
     fn of(config: &Config) -> Option<Self> {
         let predecessor = Predecessor::of(config)?;
-        let noise_key = config.noise_private_key_path.as_deref().and_then(|path| import_noise_key(path).ok()?);
+        let key_file = config.noise_private_key_path.as_deref();
+        let noise_key = key_file.filter(|path| import_noise_key(path).is_ok_and(|key| key.is_some()));
         Some(Self {
             data_dir: config.data_dir.clone(),
             marker: ImportMarker::of(&predecessor),
             is_in_place: predecessor.is_replaced_in_place,
             is_wanted: config.get(key::IMPORT_ON_START),
             has_noise_key: noise_key.is_some(),
+            has_old_key: noise_key.and_then(|path| key_age(path, &config.data_dir)).is_some_and(|age| age > OLD_KEY),
             sources: Sources {
                 config: predecessor.config,
                 config_file: config.file.clone().unwrap_or_else(|| "config.yaml".into()),

@@ -15,6 +15,7 @@ pub struct Notes {
     texts: Mutex<Texts>,
     outdated_nodes: arc_swap::ArcSwap<BTreeSet<NodeId>>,
     is_out_of_rotation: AtomicBool,
+    has_named_clients: AtomicBool,
 }
 
 impl Notes {
@@ -66,6 +67,16 @@ impl Cluster {
 
     pub fn set_out_of_rotation(&self, is_out: bool) {
         self.replica.notes.is_out_of_rotation.store(is_out, Ordering::Relaxed);
+    }
+
+    /// Returns true if any replica has seen a client use a host name for a private `server_url`.
+    pub fn has_named_clients(&self) -> bool {
+        self.replica.notes.has_named_clients.load(Ordering::Relaxed)
+            || self.root_view().access_reports().any(|(_, access)| access.has_named_clients)
+    }
+
+    pub fn note_named_clients(&self) {
+        self.replica.notes.has_named_clients.store(true, Ordering::Relaxed);
     }
 
     /// Returns the nodes that may be running, but have not received the current policy.

@@ -23,8 +23,14 @@ pub(super) async fn keep_record(
     loop {
         let server_url = config.borrow().server_url.as_str().to_owned();
         let virtual_ip = readiness.borrow_and_update().clone();
-        let access = ReplicaAccess { server_url, virtual_ip, is_witness: cluster.is_witness(replica) };
         let view = cluster.view();
+        let access = ReplicaAccess {
+            server_url,
+            virtual_ip,
+            is_witness: cluster.is_witness(replica),
+            has_named_clients: cluster.has_named_clients() && view.has_current_rules(),
+            import_hold: cluster.own_import_hold().filter(|_| view.has_current_rules()),
+        };
         let is_due = view.replica(replica).is_some() && view.replica_access(replica) != Some(&access);
         // A later change of the URL is only noticed if this one was recorded, so the first report must not wait.
         let is_unrecorded = view.replica_access(replica).is_none();

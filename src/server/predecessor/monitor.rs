@@ -2,11 +2,11 @@
 
 use super::Takeover;
 use super::earlier_clients::EarlierClients;
-use quorumscale_cluster::import_hold::{Hold, is_empty, is_in_service};
+use quorumscale_cluster::import_hold::{is_empty, is_in_service};
 use quorumscale_cluster::{Cluster, Concern};
 use quorumscale_config::HeadscaleDatabase;
 use quorumscale_import::headscale::{self, Found, ReadError, Summary};
-use quorumscale_state::{State, Time};
+use quorumscale_state::{AdmissionHold, State, Time};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 /// How often the files' times are checked. A restore may finish, or Headscale may run, after this server has started.
@@ -25,7 +25,7 @@ pub struct Monitor {
 
 struct Finding {
     text: String,
-    hold: Option<Hold>,
+    hold: Option<AdmissionHold>,
 }
 
 impl Finding {
@@ -34,7 +34,7 @@ impl Finding {
     }
 
     fn closed(text: &str) -> Self {
-        Self { text: format!("no one can join, because {text}. {START_WITHOUT}"), hold: Some(Hold::Everyone) }
+        Self { text: format!("no one can join, because {text}. {START_WITHOUT}"), hold: Some(AdmissionHold::Everyone) }
     }
 }
 
@@ -107,7 +107,7 @@ impl Monitor {
     }
 
     fn before_import(&self, state: &State) -> Option<Finding> {
-        let Takeover { is_in_place, is_wanted, has_noise_key, .. } = self.takeover;
+        let Takeover { is_in_place, is_wanted, has_noise_key, has_old_key, .. } = self.takeover;
         let (database, client) = (self.takeover.database(), *self.clients.first().borrow());
         let missing = "is missing or empty. Check its path and the mounts, or restore it, and restart";
         Some(match (&self.found, client) {
@@ -117,13 +117,20 @@ impl Monitor {
                      keys. To import it instead, {}. To keep this server's data, set import_on_start to false, and restart",
                     self.discard_steps()
                 ),
-                hold: client.map(|_| Hold::Everyone),
+                hold: client.map(|_| AdmissionHold::Everyone),
             },
             (Ok(Found::Nothing | Found::Trace(_)), Some(ip)) => Finding::closed(&format!(
                 "a client at {ip} has used this Noise key with an earlier server, but Headscale's database {database} \
                  {missing}"
             )),
             (_, None) if !is_empty(state) => return None,
+            (Ok(Found::Nothing), None) if is_wanted && has_old_key => Finding {
+                text: format!(
+                    "no one can log in, because the Noise key is older than this server, and Headscale's database \
+                     {database} {missing}. To start without that data, create a user"
+                ),
+                hold: Some(AdmissionHold::Logins),
+            },
             (Ok(Found::Nothing), None) if is_wanted && has_noise_key => Finding::warning(format!(
                 "the tailnet is empty, and has an existing Noise key. If you are replacing Headscale: its database \
                  {database} {missing}"
@@ -147,7 +154,7 @@ impl Monitor {
             true => Finding::closed(&text),
             false => Finding {
                 text: format!("no one can log in, because {text}. To start without that data, create a user"),
-                hold: Some(Hold::Logins),
+                hold: Some(AdmissionHold::Logins),
             },
         }
     }

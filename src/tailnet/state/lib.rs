@@ -148,8 +148,8 @@ pub use quorumscale_tka as tka;
 pub use quorumscale_util::time::Time;
 pub use refusal::{Conflict, Limit, Missing, NodeConflict, TailnetConflict, TrashConflict, UserConflict};
 pub use replica::client_access::{
-    ClientAccessEdit, LeaseHolder, LeasePhase, Predecessor, ReplicaAccess, VirtualIpLease, VirtualIpReadiness,
-    Withdrawal,
+    AdmissionHold, ClientAccessEdit, LeaseHolder, LeasePhase, Predecessor, ReplicaAccess, VirtualIpLease,
+    VirtualIpReadiness, Withdrawal,
 };
 pub use replica::cluster_event::{ClusterEvent, ClusterEventKind, ClusterHistory, EventSubject, MAX_CLUSTER_EVENTS};
 pub use replica::invitation::{Admission, INVITATION_KEPT, Invitation, InvitationStep};

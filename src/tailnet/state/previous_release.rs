@@ -81,7 +81,9 @@ pub fn understands(command: &Command) -> bool {
         Command::EditWebhooks {
             edit: WebhookEdit::Create { subscriptions, .. } | WebhookEdit::Subscribe { subscriptions, .. },
         } if subscriptions.iter().any(|name| name.as_str() == AlertKind::ReplicaRepaired.name()) => return false,
-        Command::EditClientAccess { edit: crate::ClientAccessEdit::Report { access, .. } } if access.is_witness => {
+        Command::EditClientAccess { edit: crate::ClientAccessEdit::Report { access, .. } }
+            if access.is_witness || access.has_named_clients || access.import_hold.is_some() =>
+        {
             return false;
         }
         Command::EditLogStream { edit: LogStreamEdit::Set(config) } if !config.sealed_url.is_empty() => return false,

@@ -6,7 +6,7 @@ use quorumscale_tailcfg::PrivateKey;
 use rusqlite::Connection;
 use std::fs;
 use std::path::PathBuf;
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
 
 const CLOSED: &str = "must first import Headscale's data";
 /// Litestream keeps the database open, and writes to tables of its own.
@@ -60,6 +60,12 @@ async fn restart(cluster: &mut Cluster) {
 
 async fn connect(cluster: &Cluster, machine: &Machine) -> Session {
     Session::open(cluster.address(1), &server_key(&cluster.url(1)).await, machine).await.unwrap()
+}
+
+async fn can_start_login(cluster: &Cluster) -> bool {
+    let machine = Machine::new("newcomer");
+    let login = connect(cluster, &machine).await.register(&machine.registration()).await;
+    login.is_ok_and(|login| !login.auth_url().is_empty())
 }
 
 async fn assert_refuses_logins(cluster: &Cluster) {
@@ -166,6 +172,41 @@ async fn unknown_client_cannot_close_a_new_installation() {
     let auth_key = cluster.key_of_new_user("bob");
     assert!(Machine::new("first").register(cluster.address(1), &key, &auth_key).await.unwrap().accepted());
     cluster.status_contains(1, "Headscale", false).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn logins_wait_for_an_admin_if_the_key_is_older_than_the_server() {
+    let dir = Directory::with_key();
+    fs::File::open(dir.key()).unwrap().set_modified(UNIX_EPOCH + Duration::from_secs(1_700_000_000)).unwrap();
+    let cluster = Cluster::start_with(3, dir.settings("")).await;
+    cluster.status_contains(1, "the Noise key is older than this server", true).await;
+    assert_refuses_logins(&cluster).await;
+    cluster.create_user(1, "bob");
+    assert!(can_start_login(&cluster).await);
+    cluster.status_contains(1, "Headscale", false).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn database_on_one_replica_closes_all_until_the_import() {
+    let (dir, other) = (Directory::with_key(), Directory::with_key());
+    let mut cluster = Cluster::start_with(3, dir.settings("")).await;
+    assert!(can_start_login(&cluster).await);
+    drop(other.add_database());
+    cluster.reconfigure(2, dir.database().to_str().unwrap(), other.database().to_str().unwrap());
+    cluster.stop(2).await;
+    cluster.start_replica(2);
+    cluster.healthy().await;
+    let closes = async {
+        while can_start_login(&cluster).await {
+            tokio::time::sleep(Duration::from_millis(200)).await;
+        }
+    };
+    tokio::time::timeout(RECONNECT_TIMEOUT, closes).await.expect("replica 1 refuses logins");
+    assert_closed(&cluster).await;
+
+    cluster.cli(2, "import headscale --headscale-config config.yaml --force");
+    assert!(cluster.cli(1, "users list").contains("alice"));
+    assert!(can_start_login(&cluster).await);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -88,17 +88,22 @@ async fn client_with_a_name_for_a_private_url_opens_port_443() {
         deployment.lan.stop(id).await;
     }
     deployment.lan.start().await;
-    let is_open = |deployment: &Deployment| listeners(deployment, 1).contains("quorumscale");
-    eventually("the port is closed", TIMEOUT, || !is_open(&deployment)).await;
+    let open =
+        |deployment: &Deployment| (1..=3).filter(|id| listeners(deployment, *id).contains("quorumscale")).count();
+    eventually("the port is closed", TIMEOUT, || open(&deployment) == 0).await;
     let client = deployment.client(20).await;
     for other in [2, 3] {
         deployment.lan.shell(20, &format!("iptables -w -A OUTPUT -d {} -j REJECT", address_of(host_of(other))));
     }
     client.join(URL, "laptop", &deployment.key, &[]);
-    eventually("the port opens", TIMEOUT, || is_open(&deployment)).await;
+    eventually("the port opens on all replicas", TIMEOUT, || open(&deployment) == 3).await;
     deployment.lan.stop(1).await;
     deployment.lan.start().await;
     rename(&deployment, &client, 1, "renamed").await;
+
+    deployment.lan.replica(1).kill();
+    deployment.lan.shell(20, "iptables -w -F OUTPUT");
+    rename(&deployment, &client, 2, "moved").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -27,7 +27,13 @@ pub(super) fn proposals(state: &State) -> Vec<Proposal> {
     let url = |url: &str| Command::EditClientAccess {
         edit: ClientAccessEdit::Report {
             replica,
-            access: ReplicaAccess { server_url: url.into(), virtual_ip: None, is_witness: false },
+            access: ReplicaAccess {
+                server_url: url.into(),
+                virtual_ip: None,
+                is_witness: false,
+                has_named_clients: false,
+                import_hold: None,
+            },
         },
     };
     let edit = WebhookEdit::Create {

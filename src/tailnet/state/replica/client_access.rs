@@ -67,6 +67,22 @@ pub struct ReplicaAccess {
     /// Whether the replica is a witness, which clients never reach.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_witness: bool,
+    /// Whether a client has used a host name for a private `server_url`, and therefore reconnects on port 443. The
+    /// replicas copy this from each other, so it outlasts the one that saw the client.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_named_clients: bool,
+    /// What every replica refuses, because this one has evidence of data that was not imported.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub import_hold: Option<AdmissionHold>,
+}
+
+/// The writes that an empty tailnet refuses until an import, in order of strictness.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum AdmissionHold {
+    /// Only logins, so that an admin can still start without the data.
+    Logins,
+    /// Logins, and everything that an import would conflict with.
+    Everyone,
 }
 
 /// Whether a replica can hold the virtual IP.
@@ -101,6 +117,11 @@ impl State {
     /// Returns a replica's report. Releases before 0.3.0 don't write reports.
     pub fn replica_access(&self, id: ReplicaId) -> Option<&ReplicaAccess> {
         self.tables.replica_access.get(&id).map(|access| &**access)
+    }
+
+    /// Returns the reports of all replicas.
+    pub fn access_reports(&self) -> impl Iterator<Item = (ReplicaId, &ReplicaAccess)> {
+        self.tables.replica_access.keys().filter_map(|id| Some((*id, self.replica_access(*id)?)))
     }
 
     /// Returns true if a replica last reported that it is a witness.

@@ -43,8 +43,13 @@ fn settings() -> SettingsEdit {
 fn client_access() -> [ClientAccessEdit; 4] {
     let (address, holder) = ("192.0.2.100".parse().unwrap(), LeaseHolder { replica: REPLICA, incarnation: 5 });
     let readiness = VirtualIpReadiness { address, incarnation: holder.incarnation, obstacle: None };
-    let access =
-        ReplicaAccess { server_url: "http://192.0.2.100:8080".into(), virtual_ip: Some(readiness), is_witness: false };
+    let access = ReplicaAccess {
+        server_url: "http://192.0.2.100:8080".into(),
+        virtual_ip: Some(readiness),
+        is_witness: false,
+        has_named_clients: false,
+        import_hold: None,
+    };
     [
         ClientAccessEdit::Report { replica: REPLICA, access },
         ClientAccessEdit::Assign { replaces: 0, address, holder },
