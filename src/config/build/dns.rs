@@ -156,7 +156,7 @@ fn authoritative(reader: &mut Reader, server_url: &ServerUrl, base_domain: &str)
     if name_servers.is_empty() {
         let host = server_url.host();
         if is_public_name(host) {
-            name_servers.push(host.to_ascii_lowercase());
+            name_servers.push(plain_domain(host));
         } else {
             let reason = format!(
                 "must list the replicas' host names, such as [vpn.example.com], because the host of server_url, \
