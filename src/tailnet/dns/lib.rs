@@ -2,7 +2,7 @@
 //!
 //! [`config()`] builds a client's configuration (docs/contributing/protocol.md, "DNS configuration") from
 //! [`DnsSettings`]. [`watch_extra_records`] follows the file of extra records, and `managed` adds the records and name
-//! servers that are stored in the cluster. [`values`] parses what admins enter.
+//! servers that are stored in the cluster. [`values`] parses admins' input.
 //!
 //! For certificates, [`authoritative`] is the name server that certificate authorities query, [`delegation`] checks
 //! that the domain is delegated to it, and [`update`] sends dynamic updates to an external name server instead.

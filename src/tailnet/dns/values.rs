@@ -1,5 +1,5 @@
 //! Parses the DNS values that admins enter. Files, settings, the policy and the API all use these functions, so they
-//! agree on what is valid.
+//! accept the same values.
 
 use crate::RecordError;
 use crate::doh::doh_fault;

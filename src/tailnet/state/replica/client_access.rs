@@ -71,7 +71,7 @@ pub struct ReplicaAccess {
     /// replicas copy this from each other, so it outlasts the one that saw the client.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_named_clients: bool,
-    /// What every replica refuses, because this one has evidence of data that was not imported.
+    /// The writes that every replica refuses, because this one has evidence of data that was not imported.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub import_hold: Option<AdmissionHold>,
 }

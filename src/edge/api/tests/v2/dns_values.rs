@@ -27,7 +27,7 @@ enum Entry {
     V2,
 }
 
-/// Inputs, and what clients receive for them. An empty text means that the input is invalid.
+/// Each input with the value that clients receive, which is empty if the input is invalid.
 type Cases = &'static [(&'static str, &'static str)];
 
 const DOMAINS: Cases = &[
@@ -134,7 +134,7 @@ impl Kind {
     }
 }
 
-/// Enters a value in a new tailnet, and returns what its node receives. Files skip an invalid value.
+/// Enters a value in a new tailnet, and returns the result for its node. Files skip an invalid value.
 async fn outcome(kind: Kind, entry: Entry, text: &str) -> Option<String> {
     let client = Client::new().await;
     let world = &client.world;
