@@ -13,7 +13,7 @@ mod tailnet;
 
 use quorumscale_policy::comparison::compare;
 use quorumscale_policy::explain::{
-    Explanation, PreviewSubject, Question, allowed_sources, explain, group_members, preview,
+    Explanation, PolicyInput, PreviewSubject, Question, allowed_sources, explain_within, group_members, preview,
 };
 use quorumscale_policy::{Budget, Cancellation, CompiledPolicies, Policy, PolicyView, ViewDiff};
 use quorumscale_state::*;
@@ -253,7 +253,7 @@ const REQUESTS: &[(&str, Request)] = &[
     ("explain all members to a tag", |it| it.access("autogroup:member", "tag:web:443") == Some(it.all_web_pairs())),
     ("explain SSH of all members to a tag", |it| it.ssh("autogroup:member", "ops@tag:web") == Some(it.all_web_pairs())),
     ("list the sources of a tag", |it| {
-        allowed_sources(&it.policy, &it.state, "tag:web:443", "", &it.budget())
+        allowed_sources(it.active(), &it.state, "tag:web:443", "", &it.budget())
             .is_ok_and(|found| !found.sources.is_empty())
     }),
 ];
@@ -280,11 +280,12 @@ fn measure_requests() {
 struct Company {
     state: State,
     policy: String,
+    view: Arc<PolicyView>,
 }
 
 impl Company {
     fn new(users: u64) -> Self {
-        let mut company = Self { state: new_state(), policy: Self::policy(users) };
+        let (mut state, policy) = (new_state(), Self::policy(users));
         for n in 0..users {
             let role = match n {
                 0 | 1 => "tag:connector".into(),
@@ -292,12 +293,18 @@ impl Company {
                 _ => format!("tag:t{}", n % (users / 5)),
             };
             let routes = (0..5 * users).filter(|_| n < 2).map(|k| format!("52.{n}.{}.{}/32", k / 100, k % 100 * 2));
-            company.join(format!("server{n}"), Owner::Tags([role.parse().expect("a tag")].into()), routes.collect());
-            apply(&mut company.state, create_user(format!("u{n}")));
-            (0..4).for_each(|k| company.join(format!("laptop{n}-{k}"), Owner::User(UserId(n + 1)), Vec::new()));
+            Self::join(
+                &mut state,
+                format!("server{n}"),
+                Owner::Tags([role.parse().expect("a tag")].into()),
+                routes.collect(),
+            );
+            apply(&mut state, create_user(format!("u{n}")));
+            (0..4)
+                .for_each(|k| Self::join(&mut state, format!("laptop{n}-{k}"), Owner::User(UserId(n + 1)), Vec::new()));
         }
-        apply(&mut company.state, set(company.policy.clone()));
-        company
+        apply(&mut state, set(policy.clone()));
+        Self { view: CompiledPolicies::default().in_force(&state), state, policy }
     }
 
     fn policy(users: u64) -> String {
@@ -340,21 +347,22 @@ impl Company {
         format!("{policy:#}")
     }
 
-    fn join(&mut self, hostname: String, owner: Owner, routes: Vec<String>) {
-        let (id, mut key) = (NodeId(self.state.node_count() as u64 + 1), [7; 32]);
+    fn join(state: &mut State, hostname: String, owner: Owner, routes: Vec<String>) {
+        let (id, mut key) = (NodeId(state.node_count() as u64 + 1), [7; 32]);
         key[..8].copy_from_slice(&id.0.to_be_bytes());
         let report = json!({"Hostname": hostname, "RoutableIPs": routes, "AppConnector": !routes.is_empty()});
         let hostinfo = Hostinfo::parse(&report.to_string()).expect("a valid Hostinfo");
         let routes: BTreeSet<_> = hostinfo.routable_ips.iter().copied().collect();
         let registration = Registration::new(MachineKey(key), NodeKey(key), hostinfo, CapVer(142));
-        apply(&mut self.state, create_key(hostname.clone(), SECRET, owner));
-        apply(
-            &mut self.state,
-            Command::RegisterWithKey { prefix: hostname, hash: SecretHash::of(SECRET), registration },
-        );
+        apply(state, create_key(hostname.clone(), SECRET, owner));
+        apply(state, Command::RegisterWithKey { prefix: hostname, hash: SecretHash::of(SECRET), registration });
         if !routes.is_empty() {
-            apply(&mut self.state, Command::SetApprovedRoutes { id, routes });
+            apply(state, Command::SetApprovedRoutes { id, routes });
         }
+    }
+
+    fn active(&self) -> PolicyInput<'_> {
+        PolicyInput::new(&self.state, &self.view, None)
     }
 
     fn budget(&self) -> Budget {
@@ -362,7 +370,7 @@ impl Company {
     }
 
     fn explain(&self, question: Question) -> Option<Explanation> {
-        explain(&self.policy, &self.state, &question).ok()
+        explain_within(self.active(), &self.state, &question, &self.budget()).ok()
     }
 
     /// Returns the number of allowed pairs, and that of all pairs.
@@ -391,8 +399,8 @@ impl Company {
 
     fn previews(&self, subject: &str) -> bool {
         let budget = &self.budget();
-        preview(&self.policy, &self.state, &PreviewSubject::Named(subject.into()), budget)
-            .and_then(|matches| group_members(&self.policy, &self.state, &matches, budget))
+        preview(self.active(), &self.state, &PreviewSubject::Named(subject.into()), budget)
+            .and_then(|matches| group_members(self.active(), &self.state, &matches, budget))
             .is_ok_and(|members| !members.is_empty())
     }
 }

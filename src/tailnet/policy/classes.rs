@@ -10,7 +10,7 @@ mod stamped;
 use super::Policy;
 use super::attrs::Attributes;
 use super::bit_set::BitSet;
-use super::program::{ClassTraits, Program};
+use super::program::{ClassTraits, KnownClasses, Program};
 use super::ranges::{Range, TAILNET};
 use super::services::Services;
 use super::source::{self, SourceList, SourceSet};
@@ -24,13 +24,13 @@ use quorumscale_util::id_map::IdMap;
 use stamped::Stamped;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 /// The number of empty classes to tolerate beyond the number in use. Empty classes are kept because nodes may rejoin
 /// them.
 pub(super) const SPARE_CLASSES: usize = 256;
 
-/// A class's number, which is the same in all [`Classes`] that share a [`Program`].
+/// A class's number, which is the same in all versions of [`Classes`] under one policy.
 pub(super) type ClassId = usize;
 
 /// The next class stamp. Stamps are never reused.
@@ -40,6 +40,8 @@ static NEXT_STAMP: AtomicU64 = AtomicU64::new(1);
 #[derive(Clone, Debug)]
 pub(super) struct Classes {
     pub program: Arc<Program>,
+    /// Shared by all versions. A query that reuses the program numbers its classes separately.
+    known: Arc<Mutex<KnownClasses>>,
     pub users: UserIndex,
     pub services: Services,
     /// The selectors that match each user's nodes.
@@ -100,13 +102,14 @@ struct StaleClasses {
 impl Classes {
     /// Compiles the policy, without any nodes.
     fn new(policy: &Policy) -> Self {
-        Self::without_devices(Program::new(policy))
+        Self::without_devices(Arc::new(Program::new(policy)))
     }
 
-    fn without_devices(program: Program) -> Self {
+    fn without_devices(program: Arc<Program>) -> Self {
         let sources = program.sources.iter().map(|_| Arc::default()).collect();
         Self {
-            program: Arc::new(program),
+            program,
+            known: Arc::default(),
             users: UserIndex::default(),
             services: Services::default(),
             user_bits: IdMap::default(),
@@ -213,7 +216,7 @@ impl Classes {
 
     /// Returns whether both use the same class numbering.
     pub fn has_same_program(&self, other: &Self) -> bool {
-        Arc::ptr_eq(&self.program, &other.program)
+        Arc::ptr_eq(&self.known, &other.known)
     }
 
     /// Returns the nodes that differ, with their classes in `self` and in `other`. The cost is proportional to the
@@ -281,6 +284,14 @@ impl Classes {
         let mut all = BitSet::default();
         sources.iter().for_each(|source| all.add(&self.sources[source].from));
         all
+    }
+
+    /// Returns the positions in `acls` and `grants` of the rules that a node may enforce, for itself or for a service.
+    pub fn rules_at(&self, node: NodeId) -> BitSet {
+        let own = self.traits_of(node).into_iter().flat_map(|traits| traits.rules.iter().chain(&traits.self_rules));
+        let hosted = self.services.hosted_by(node).flat_map(|hosted| hosted.targets(&self.program));
+        let numbers = own.copied().chain(hosted.map(|(number, ..)| number));
+        numbers.filter_map(|number| self.program.origins.get(number).copied()).collect()
     }
 
     /// Returns the address list of a source set.
@@ -427,8 +438,10 @@ impl Classes {
 
     /// Returns a node's class, creating it if necessary. A new class gets the `preferred` number if that is free.
     fn class_for(&mut self, device: &Device, preferred: Option<ClassId>) -> ClassId {
-        let hosting = self.services.hosting(device.id);
-        let (id, traits) = self.program.class(self.bits_of(device), device.user(), hosting, preferred);
+        let (bits, hosting) = (self.bits_of(device), self.services.hosting(device.id));
+        let mut known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
+        let (id, traits) = self.program.class(&mut known, bits, device.user(), hosting, preferred);
+        drop(known);
         if !self.classes.contains_key(&id) {
             self.register_class(id, &traits);
             self.empty += 1;

@@ -4,7 +4,7 @@
 //!
 //! | Step | Modules |
 //! |---|---|
-//! | Parse the text into a [`Policy`] | `hujson`, `parse/`; `document_rules` for the rules, `alias` for their names |
+//! | Parse the text into a [`Policy`] | `hujson`, `parse/`, `layout`; `document_rules` for rules, `alias` for names |
 //! | Validate a submitted policy, and report all errors and warnings | `check`, `diagnostics`, `spelling` |
 //! | Copy the users, authorized nodes and services from the state | `tailnet` |
 //! | Express the rules as selectors, which are yes-or-no properties of a node | `program`, `selector` |
@@ -85,6 +85,7 @@ mod hujson;
 mod ipset;
 #[cfg(test)]
 mod language_tests;
+mod layout;
 #[cfg(test)]
 mod limit_tests;
 mod membership;
@@ -167,6 +168,7 @@ use users::UserToken;
 /// A parsed, valid policy. The default policy has no rules, so it allows all traffic, and defines no tags.
 #[derive(Clone, Debug, Default)]
 pub struct Policy {
+    layout: Arc<layout::Layout>,
     names: Arc<Names>,
     tag_owners: BTreeMap<Tag, Vec<TagGranter>>,
     /// `None` if the policy has neither `acls` nor `grants`, which allows all traffic.

@@ -7,10 +7,11 @@ use super::selector::Selectors;
 use super::tailnet::{Device, PolicyUser};
 use super::user_index::UserIndex;
 use quorumscale_state::{NodeId, Owner, UserId};
+use std::borrow::Cow;
 
 /// Evaluates a fixed set of aliases with the same selectors that compiled rules use.
 pub(super) struct Membership<'m> {
-    selectors: Selectors,
+    selectors: Cow<'m, Selectors>,
     names: &'m Names,
     users: &'m UserIndex,
 }
@@ -19,7 +20,12 @@ impl<'m> Membership<'m> {
     pub fn new(aliases: impl Iterator<Item = Alias>, names: &'m Names, users: &'m UserIndex) -> Self {
         let mut selectors = Selectors::default();
         aliases.for_each(|alias| selectors.add_name(&alias, names));
-        Self { selectors, names, users }
+        Self { selectors: Cow::Owned(selectors), names, users }
+    }
+
+    /// Evaluates the aliases in the rules of a compiled policy.
+    pub fn of_rules(selectors: &'m Selectors, names: &'m Names, users: &'m UserIndex) -> Self {
+        Self { selectors: Cow::Borrowed(selectors), names, users }
     }
 
     /// Returns the selectors that match all nodes of an owner.

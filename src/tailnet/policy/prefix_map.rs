@@ -6,7 +6,7 @@ use foldhash::HashMap;
 use std::collections::BTreeMap;
 
 /// Values that belong to prefixes. Every range that it receives must be a prefix or a single address.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct PrefixMap<T> {
     /// Keyed by the family and the host mask, and then by the first address.
     by_mask: BTreeMap<(bool, u128), HashMap<u128, Vec<T>>>,

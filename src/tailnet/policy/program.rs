@@ -10,7 +10,7 @@ use super::selector::{Selector, Selectors};
 use super::selector_set::SelectorSet;
 use quorumscale_state::{Tag, UserId};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 /// Pairs of capabilities. Granting the first also grants the second in the opposite direction.
 pub(super) const COMPANIONS: [(&str, &str); 2] = [
@@ -34,12 +34,11 @@ pub(super) struct Program {
     /// Whether clients receive the recorders' IPv6 addresses instead of their IPv4 addresses.
     pub records_over_ipv6: bool,
     index: SelectorIndex,
-    known: Mutex<KnownClasses>,
 }
 
 /// The classes seen so far. A class never changes its number.
 #[derive(Debug, Default)]
-struct KnownClasses {
+pub(super) struct KnownClasses {
     by_key: BTreeMap<DeviceKey, (usize, Arc<ClassTraits>)>,
     numbers: BitSet,
 }
@@ -99,6 +98,12 @@ struct SelectorIndex {
     sources_of_all: Vec<usize>,
     /// For each selector, the source sets that list the addresses of the matching nodes.
     listing_sources: Vec<Vec<usize>>,
+    /// For each selector, the SSH rules that the matching nodes enforce.
+    ssh_by_selector: Vec<Vec<usize>>,
+    /// The selectors of the nodes that have a per-user rule.
+    with_own_rules: BitSet,
+    /// Whether all users' nodes have a per-user rule.
+    all_have_own_rules: bool,
 }
 
 /// The sources of a packet or SSH rule.
@@ -240,24 +245,19 @@ impl Program {
     /// Returns the class of nodes with these selector bits. A new class gets the `preferred` number if that is free.
     pub fn class(
         &self,
+        known: &mut KnownClasses,
         bits: BitSet,
         user: Option<UserId>,
         hosting: Hosting,
         preferred: Option<usize>,
     ) -> (usize, Arc<ClassTraits>) {
-        let own = |index: &&usize| match &self.rules[**index].from {
-            SourceMatch::Own(of, _) => user.is_some() && of.as_ref().is_none_or(|of| of.intersects(&bits)),
-            SourceMatch::Sources(_) => false,
-        };
-        let self_rules: Vec<usize> = self.index.self_rules.iter().filter(own).copied().collect();
-        let has_own = !self_rules.is_empty() || self.ssh.iter().any(|compiled| compiled.is_for_own(&bits));
+        let has_own = self.index.all_have_own_rules || self.index.with_own_rules.intersects(&bits);
         let key = DeviceKey { bits, own: user.filter(|_| has_own), hosting };
-        let mut known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
-        let KnownClasses { by_key, numbers } = &mut *known;
+        let KnownClasses { by_key, numbers } = known;
         let (id, traits) = by_key.entry(key).or_insert_with_key(|key| {
             let id = preferred.filter(|id| !numbers.has(*id)).unwrap_or_else(|| numbers.first_missing());
             numbers.set(id);
-            (id, Arc::new(self.traits(key, self_rules)))
+            (id, Arc::new(self.traits(key)))
         });
         (*id, traits.clone())
     }
@@ -272,11 +272,23 @@ impl Program {
         rules
     }
 
-    fn traits(&self, key: &DeviceKey, self_rules: Vec<usize>) -> ClassTraits {
+    /// Returns the SSH rules that nodes with these selector bits enforce, in ascending order.
+    pub fn ssh_rules_for(&self, bits: &BitSet) -> Vec<usize> {
+        let mut rules: Vec<usize> = of(&self.index.ssh_by_selector, bits).collect();
+        rules.sort_unstable();
+        rules.dedup();
+        rules
+    }
+
+    fn traits(&self, key: &DeviceKey) -> ClassTraits {
         let bits = &key.bits;
         let rules = self.rules_for(bits);
-        let ssh =
-            self.ssh.iter().filter(|compiled| compiled.destinations.intersects(bits) || compiled.is_for_own(bits));
+        let own = |index: &&usize| match &self.rules[**index].from {
+            SourceMatch::Own(of, _) => key.own.is_some() && of.as_ref().is_none_or(|of| of.intersects(bits)),
+            SourceMatch::Sources(_) => false,
+        };
+        let self_rules: Vec<usize> = self.index.self_rules.iter().filter(own).copied().collect();
+        let ssh = self.ssh_rules_for(bits).into_iter().map(|number| &self.ssh[number]);
         let is_part = |index: &&usize| self.rules[**index].targets.iter().any(|target| target.is_at(bits));
         let source = |index: &usize| self.rules[*index].source();
         ClassTraits {
@@ -302,12 +314,16 @@ impl CompiledSshRule {
     /// Returns whether nodes with these selector bits get an entry for sessions from their own user. Postures restrict
     /// only the source of a session, so they don't apply here.
     pub fn is_for_own(&self, bits: &BitSet) -> bool {
-        (self.to_self || !self.domains.is_empty()) && self.source_owners.intersects(bits)
+        self.has_own_entries() && self.source_owners.intersects(bits)
     }
 
-    /// Returns whether nodes with these selector bits are in `src` and meet the rule's postures.
-    pub fn is_from(&self, program: &Program, bits: &BitSet) -> bool {
-        program.sources[self.source].owners.intersects(bits)
+    fn has_own_entries(&self) -> bool {
+        self.to_self || !self.domains.is_empty()
+    }
+
+    /// Returns whether the nodes of a class are in `src` and meet the rule's postures.
+    pub fn is_from(&self, traits: &ClassTraits) -> bool {
+        traits.listed_in.has(self.source)
     }
 }
 
@@ -344,7 +360,11 @@ impl SelectorIndex {
             }
         };
         for (number, compiled) in program.rules.iter().enumerate() {
-            if matches!(compiled.from, SourceMatch::Own(..)) {
+            if let SourceMatch::Own(users, _) = &compiled.from {
+                match users {
+                    Some(users) => users.iter().for_each(|selector| index.with_own_rules.set(selector)),
+                    None => index.all_have_own_rules = true,
+                }
                 index.self_rules.push(number);
                 continue;
             }
@@ -354,6 +374,13 @@ impl SelectorIndex {
                     Some(node_selectors) => add(&mut index.rules_by_selector, &mut node_selectors.iter(), number),
                 }
                 add(&mut index.rules_by_selector, &mut target.exit_selector.into_iter(), number);
+            }
+        }
+        for (number, compiled) in program.ssh.iter().enumerate() {
+            add(&mut index.ssh_by_selector, &mut compiled.destinations.iter(), number);
+            if compiled.has_own_entries() {
+                add(&mut index.ssh_by_selector, &mut compiled.source_owners.iter(), number);
+                compiled.source_owners.iter().for_each(|selector| index.with_own_rules.set(selector));
             }
         }
         for (number, source) in program.sources.iter().enumerate() {

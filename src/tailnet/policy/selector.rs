@@ -47,7 +47,7 @@ pub(super) enum Selector {
 }
 
 /// A policy's numbered selectors, with indexes for finding those that match a node.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Selectors {
     numbers: BTreeMap<Selector, usize>,
     /// The user and group selectors, keyed by user name as spelled in the policy.

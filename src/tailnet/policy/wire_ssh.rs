@@ -27,7 +27,7 @@ pub(super) fn applies_to_itself(classes: &Classes, class: ClassId) -> bool {
 
 fn is_self_only(classes: &Classes, class: ClassId, compiled: &CompiledSshRule) -> bool {
     let traits = &classes.class(class).traits;
-    let is_source = !compiled.domains.is_empty() && compiled.is_from(&classes.program, &traits.bits);
+    let is_source = !compiled.domains.is_empty() && compiled.is_from(traits);
     is_source && traits.own.is_none() && !compiled.destinations.intersects(&traits.bits)
 }
 
@@ -65,7 +65,7 @@ fn add(classes: &Classes, classified: &ClassifiedDevice, compiled: &CompiledSshR
     }
     let is_source = |device: &&Device| {
         let class = classes.classified(device.id).map(|classified| classes.class(classified.class));
-        class.is_some_and(|class| compiled.is_from(&classes.program, &class.traits.bits))
+        class.is_some_and(|class| compiled.is_from(&class.traits))
     };
     if compiled.domains.is_empty() {
         if let Some(user) = own.filter(|_| compiled.to_self) {

@@ -62,6 +62,12 @@ impl State {
         let (from, to) = (&approval.source_owner, &approval.destination_owner);
         (is_owned(source, from) && is_owned(destination, to)).then_some(approval)
     }
+
+    /// Returns the nodes for which [`State::ssh_approval`] may have an approval from this source, in ascending order.
+    pub fn ssh_approval_destinations(&self, source: NodeId) -> impl Iterator<Item = NodeId> + '_ {
+        let approvals = self.tables.ssh_approvals.range((source, NodeId(0))..=(source, NodeId(u64::MAX)));
+        approvals.map(|((_, destination), _)| *destination)
+    }
 }
 
 /// The maximum number of pending checks between two nodes, enough for a script that opens several sessions at once.

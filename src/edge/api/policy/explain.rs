@@ -11,7 +11,7 @@ use crate::{Options, types};
 use axum::extract::State;
 use quorumscale_admin::error::OperationError;
 use quorumscale_admin::formats;
-use quorumscale_admin::policy::validation::{refused, text, validate};
+use quorumscale_admin::policy::validation::{query, refused, text, validate};
 use quorumscale_admin::policy::workers::READS;
 use quorumscale_policy::comparison::{self, AccessChange, Comparison};
 use quorumscale_policy::explain::{
@@ -276,8 +276,8 @@ async fn sources(
     Body(body): Body<SourcesQuestion>,
 ) -> Result<Json<AllowedSources>, OperationError> {
     let SourcesQuestion { destination, protocol, policy } = body;
-    let found = READS.run(&options, view, move |view, budget| {
-        allowed_sources(&text(view, policy), view, &destination, &protocol, budget)
+    let found = query(&options, view, policy, move |policy, view, budget| {
+        allowed_sources(policy, view, &destination, &protocol, budget)
     });
     found.await?.map(Json).map_err(failed)
 }
@@ -305,11 +305,9 @@ async fn rules(
 ) -> Result<Json<PreviewedRules>, OperationError> {
     const ACTION: &str = "previewing policy";
     let subject = PreviewSubject::destination(&body.subject).unwrap_or(PreviewSubject::Named(body.subject));
-    let policy = body.policy;
-    let found = READS.run(&options, view, move |view, budget| {
-        let policy = text(view, policy);
-        let matches = preview(&policy, view, &subject, budget)?;
-        Ok::<_, ExplainError>(PreviewedRules { members: group_members(&policy, view, &matches, budget)?, matches })
+    let found = query(&options, view, body.policy, move |policy, view, budget| {
+        let matches = preview(policy, view, &subject, budget)?;
+        Ok::<_, ExplainError>(PreviewedRules { members: group_members(policy, view, &matches, budget)?, matches })
     });
     found.await?.map(Json).map_err(|error| match error {
         ExplainError::Policy(error) => refused(ACTION, &error),
@@ -326,7 +324,7 @@ async fn respond(
     question: Question,
 ) -> Result<Json<Explanation>, OperationError> {
     let found =
-        READS.run(options, view, move |view, budget| explain_within(&text(view, policy), view, &question, budget));
+        query(options, view, policy, move |policy, view, budget| explain_within(policy, view, &question, budget));
     found.await?.map(Json).map_err(failed)
 }
 

@@ -59,7 +59,7 @@ fn packets(
 ) -> Result<Finding, ExplainError> {
     let (protocol, port) = traffic.packets();
     let connection = Connection { source: &context.source, receiver, address: destination.address, protocol, port };
-    let explanation = connection.explain(context.view, budget)?;
+    let explanation = connection.explain(context.view, context.policy, budget)?;
     let ports = traffic.port().unwrap_or_else(|| "traffic".into());
     let subject = format!("{ports} from {} to {}", context.source.given_name, destination.name);
     Ok(match explanation.verdict {
@@ -74,7 +74,7 @@ fn packets(
 }
 
 fn ssh(context: &Context, user: &str, node: &Node, budget: &Budget) -> Result<Option<Finding>, ExplainError> {
-    let explanation = Connection::explain_ssh(context.view, &context.source, user, node, budget)?;
+    let explanation = Connection::explain_ssh(context.view, context.policy, &context.source, user, node, budget)?;
     let subject = format!("logging in to {} as {user}", node.given_name);
     Ok(explanation.pairs.first().map(|pair| {
         let allows = format!("{} allows {subject}", rule_name(context, pair.rule.as_ref()));

@@ -3,7 +3,7 @@
 use crate::error::OperationError;
 use crate::policy::workers::{READS, WRITES};
 use crate::{Options, access};
-use quorumscale_policy::explain::{self, ExplainError, PreviewMatch, PreviewSubject};
+use quorumscale_policy::explain::{self, ExplainError, PolicyInput, PreviewMatch, PreviewSubject};
 use quorumscale_policy::{Budget, Diagnosis, Diagnostic, Policy, PolicyError};
 use quorumscale_state::{Command, State as View};
 use std::sync::Arc;
@@ -69,7 +69,22 @@ pub async fn preview(
     policy: Option<String>,
     subject: PreviewSubject,
 ) -> Result<Result<Vec<PreviewMatch>, ExplainError>, OperationError> {
-    READS.run(options, view, move |view, budget| explain::preview(&text(view, policy), view, &subject, budget)).await
+    query(options, view, policy, move |policy, view, budget| explain::preview(policy, view, &subject, budget)).await
+}
+
+/// Runs a query about the given policy, or else the active one.
+pub async fn query<T: Send + 'static>(
+    options: &Options,
+    view: Arc<View>,
+    given: Option<String>,
+    work: impl FnOnce(PolicyInput<'_>, &View, &Budget) -> T + Send + 'static,
+) -> Result<T, OperationError> {
+    let policies = options.policies.clone();
+    let result = READS.run(options, view, move |view, budget| {
+        let active = policies.in_force(view);
+        work(PolicyInput::new(view, &active, given.as_deref()), view, budget)
+    });
+    result.await
 }
 
 /// Returns the given policy, or else the active one. A missing policy is treated as empty, which allows all traffic.

@@ -16,6 +16,7 @@ use super::{Classes, StaleClasses};
 use quorumscale_state::NodeId;
 use std::cell::LazyCell;
 use std::collections::HashSet;
+use std::sync::Arc;
 
 /// The memory of a compiled policy, for each entry of its expanded size.
 const BYTES_PER_ENTRY: usize = 80;
@@ -23,6 +24,17 @@ const BYTES_PER_ENTRY: usize = 80;
 const DEVICE_STEPS: usize = 300;
 /// The cost of adding a route to the sources of `*`.
 const ROUTE_STEPS: usize = 20;
+
+impl Program {
+    /// Compiles a policy, with selectors for the `extra` names too.
+    pub fn within(budget: &Budget, policy: &Policy, extra: &[Alias]) -> Result<Arc<Self>, OverBudget> {
+        budget.fits(policy.size.saturating_mul(BYTES_PER_ENTRY))?;
+        let mut program = Self::new(policy);
+        extra.iter().for_each(|alias| program.selectors.add_name(alias, &policy.names));
+        budget.spend(compile_steps(&program))?;
+        Ok(Arc::new(program))
+    }
+}
 
 impl Classes {
     /// Classifies `devices`. Classes also distinguish the `extra` names, which rules may not mention.
@@ -34,29 +46,27 @@ impl Classes {
         devices: impl Iterator<Item = Device>,
         services: &[PolicyService],
     ) -> Result<Self, OverBudget> {
-        Self::measured(budget, policy, extra, users, devices, services).map(|(classes, _)| classes)
+        let program = Program::within(budget, policy, extra)?;
+        Self::measured(budget, policy, program, users, devices, services).map(|(classes, _)| classes)
     }
 
     /// Like [`Classes::within`], but charges the memory to the budget for the rest of the request.
     pub fn retained(budget: &Budget, policy: &Policy, users: &UserIndex, tailnet: Tailnet) -> Result<Self, OverBudget> {
+        let program = Program::within(budget, policy, &[])?;
         let (classes, bytes) =
-            Self::measured(budget, policy, &[], users, tailnet.devices.into_iter(), &tailnet.services)?;
+            Self::measured(budget, policy, program, users, tailnet.devices.into_iter(), &tailnet.services)?;
         budget.keep(bytes).map(|()| classes)
     }
 
-    /// Returns the classes and their estimated memory.
-    fn measured(
+    /// Classifies `devices` with the policy's program. Returns the classes and their estimated memory.
+    pub fn measured(
         budget: &Budget,
         policy: &Policy,
-        extra: &[Alias],
+        program: Arc<Program>,
         users: &UserIndex,
         devices: impl Iterator<Item = Device>,
         services: &[PolicyService],
     ) -> Result<(Self, usize), OverBudget> {
-        budget.fits(policy.size.saturating_mul(BYTES_PER_ENTRY))?;
-        let mut program = Program::new(policy);
-        extra.iter().for_each(|alias| program.selectors.add_name(alias, &policy.names));
-        budget.spend(compile_steps(&program))?;
         let (selector_steps, posture_steps) =
             (program.selectors.steps_per_device(), program.selectors.posture_weight() * 10);
         let (own_steps, router_steps) = (own_steps(&program), program.selectors.steps_per_router());
@@ -192,7 +202,7 @@ fn compile_steps(program: &Program) -> usize {
     1000 + program.selectors.steps + rules.chain(sources).chain(ssh).sum::<usize>()
 }
 
-/// Returns the number of steps needed to find the `autogroup:self` rules that apply to one node.
+/// Returns the number of steps that a node may need to find its per-user rules.
 fn own_steps(program: &Program) -> usize {
     let rules = program.rules.iter().map(|compiled| match &compiled.from {
         SourceMatch::Own(users, _) => 1 + users.as_ref().map_or(0, |users| users.len()),

@@ -337,11 +337,8 @@ impl<'p> Permits<'p> {
             }
         }
         if classified.device.user().is_some() {
-            self.budget
-                .spend(program.ssh.iter().map(|compiled| 1 + program.sources[compiled.source].owners.len()).sum())?;
-            for compiled in
-                program.ssh.iter().filter(|compiled| compiled.to_self && compiled.is_from(program, &traits.bits))
-            {
+            self.budget.spend(program.ssh.len())?;
+            for compiled in program.ssh.iter().filter(|compiled| compiled.to_self && compiled.is_from(traits)) {
                 let logins = ssh(&mut self.services, &compiled.rule, 0, self.budget)?;
                 append(&mut found, logins, self.budget)?;
             }

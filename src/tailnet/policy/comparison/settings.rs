@@ -188,6 +188,7 @@ fn of_all_nodes(policy: &Policy) -> Settings {
         tests_public_address: _,
         shows_groups: _,
         warnings: _,
+        layout: _,
         has_postures: _,
         tested_attributes: _,
         size: _,

@@ -9,12 +9,12 @@ use super::super::parse::host_and_ports;
 use super::super::reachability::{Packet, Reachability};
 use super::super::tailnet::Device;
 use super::client_rules::{FilterPacket, FilterRule, protocol_name};
+use super::exceptions::{Exception, Exceptions};
 use super::obstacles::MissingRoute;
 use super::pairs::{self, MAX_SHOWN, NodePair, PairGroup, Query};
 use super::rule_location::RuleLocations;
 use super::subject::{End, Subject};
-use super::wireguard::{Exception, Exceptions};
-use super::{AccessVerdict, ExplainError, Explainer, MAX_NEAR_MISSES, NearMiss, RuleMatch, few, verdict};
+use super::{AccessVerdict, ExplainError, Explainer, MAX_NEAR_MISSES, NearMiss, RuleMatch, closest, few, verdict};
 use quorumscale_state::NodeId;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -77,11 +77,6 @@ impl<'s> PacketQuery<'s> {
     fn may_be_from(&self, classes: &Classes, source: usize) -> bool {
         let from = self.source.device.as_ref().and_then(|device| classes.traits_of(device.id));
         self.source.routed || from.is_none_or(|from| from.is_from(source))
-    }
-
-    /// Returns whether the destination's filter has a rule for this source set.
-    fn may_be_to(&self, classes: &Classes, source: usize) -> bool {
-        classes.traits_of(self.node).is_some_and(|to| to.filtered.has(source))
     }
 }
 
@@ -154,7 +149,7 @@ pub(super) fn evaluate(
     if explainer.policy.rules.is_none() {
         notes.push("the policy has neither \"acls\" nor \"grants\", so all traffic is allowed".into());
     }
-    let locations = RuleLocations::of(&explainer.text);
+    let locations = RuleLocations::of(&explainer.policy.layout);
     let example = |pair| PacketQuery::new(pair, protocol, port);
     let by_rule = outcomes.iter().filter(|outcome| outcome.passes_filter && outcome.is_allowed());
     let rule_matches = matching_rules(explainer, &locations, query, by_rule.map(|it| example(it.group.first)))?;
@@ -223,7 +218,7 @@ fn outcomes<'q>(
     explainer.budget.keep(groups.len() * size_of::<Outcome>())?;
     let mut outcomes: Vec<_> =
         groups.iter().map(|group| Outcome { group, passes_filter: false, exception: None }).collect();
-    let exceptions = Exceptions::new(explainer, &query.devices);
+    let exceptions = Exceptions::new(explainer, &query.classes);
     for positions in pairs::by_destination(outcomes.iter().map(|outcome| outcome.group.first)) {
         let filter = explainer.filter_at(&query.classes, outcomes[positions[0]].group.first, protocol, port)?;
         explainer.budget.spend(positions.len() * (20 + 2 * filter.iter().map(FilterRule::steps).sum::<usize>()))?;
@@ -233,6 +228,9 @@ fn outcomes<'q>(
             outcome.passes_filter = passes(&filter, &pair.packets);
             // Without a common address family, there are no packets.
             outcome.exception = exceptions.between(pair.source, pair.destination)?.filter(|_| !pair.packets.is_empty());
+            if outcome.passes_filter && outcome.exception.is_none() {
+                outcome.exception = exceptions.at_exit_node(pair.source, pair.destination)?;
+            }
         }
     }
     Ok(outcomes)
@@ -244,6 +242,15 @@ struct Distance {
     mismatch: u8,
     /// A rule for this destination and port is more likely to be meant than a catch-all.
     breadth: u8,
+}
+
+impl Distance {
+    fn of(rule: &Rule, mismatch: u8) -> Self {
+        let targets = rule.access.iter().flat_map(|access| &access.destinations);
+        let breadth =
+            targets.map(|(alias, ports)| 2 * u8::from(*alias == Alias::Any) + u8::from(ports.contains(&Ports::ALL)));
+        Self { mismatch, breadth: breadth.min().unwrap_or_default() }
+    }
 }
 
 pub(super) fn read_protocol(text: &str) -> Result<u8, ExplainError> {
@@ -402,29 +409,40 @@ fn with_destination(rule: &Rule, n: usize) -> Rule {
     Rule { sources, via, postures, access: rule.access.iter().map(one).collect(), ..Rule::default() }
 }
 
-/// Returns the rules that may match at least one end of the pair.
-fn related_rules<'e>(explainer: &'e Explainer, classes: &Classes, pair: &PacketQuery) -> Vec<&'e Rule> {
-    let rules = explainer.policy.rules.iter().flatten().zip(&classes.program.rule_sources);
-    let related = rules.filter(|(rule, source)| {
-        rule.has_self() || pair.may_be_from(classes, **source) || pair.may_be_to(classes, **source)
+/// Returns the positions of the rules that may match at least one end of the pair, each with the shortest distance that
+/// [`missed`] can find for it.
+fn related_rules(explainer: &Explainer, classes: &Classes, pair: &PacketQuery) -> Vec<(Distance, usize)> {
+    let enforced = classes.rules_at(pair.node);
+    let has_protocol = |access: &Access| {
+        pair.packets.iter().all(|it| access.protocol.map_or(matches!(it.protocol, 6 | 17), |only| only == it.protocol))
+    };
+    let rules = explainer.policy.rules.iter().flatten().zip(&classes.program.rule_sources).enumerate();
+    let related = rules.filter_map(|(position, (rule, source))| {
+        let mismatch = match (pair.may_be_from(classes, *source), enforced.has(position)) {
+            (_, true) if !rule.postures.is_empty() => return Some((Distance::default(), position)),
+            (true, true) => u8::from(rule.access.iter().all(has_protocol)),
+            (false, true) => 2,
+            (true, false) => 3,
+            (false, false) => return None,
+        };
+        Some((Distance::of(rule, mismatch), position))
     });
-    related.map(|(rule, _)| rule).collect()
+    related.collect()
 }
 
-/// Returns those of `rules` that come closest to allowing the pair.
+/// Returns those of the candidates that come closest to allowing the pair.
 fn near_misses(
     explainer: &Explainer,
     locations: &RuleLocations,
     devices: &[Device],
-    rules: Vec<&Rule>,
+    candidates: Vec<(Distance, usize)>,
     pair: &PacketQuery,
 ) -> Result<Vec<NearMiss>, OverBudget> {
-    let mut near = Vec::new();
-    for rule in rules.into_iter().filter(|rule| !rule.is_recorder_access()) {
-        near.extend(missed(explainer, locations, devices, rule, pair)?);
-    }
-    near.sort_by_key(|(rank, _)| *rank);
-    Ok(near.into_iter().take(MAX_NEAR_MISSES).map(|(_, miss)| miss).collect())
+    let rules = explainer.policy.rules.as_deref().unwrap_or_default();
+    closest(candidates, |position| match &rules[position] {
+        rule if rule.is_recorder_access() => Ok(None),
+        rule => missed(explainer, locations, devices, rule, pair),
+    })
 }
 
 /// Returns the near misses of a pair as a query finds them, and from all rules with all routes of the same nodes.
@@ -437,11 +455,13 @@ pub(super) fn both_near_misses(
 ) -> [Vec<NearMiss>; 2] {
     let Some(node) = destination.device.as_ref().map(|device| device.id) else { return Default::default() };
     let pair = &PacketQuery { source, destination, node, packets: packets(&source.ips, &destination.ips, 6, port) };
-    let (locations, all) = (RuleLocations::of(&explainer.text), &explainer.tailnet.devices);
+    let (locations, all) = (RuleLocations::of(&explainer.policy.layout), &explainer.tailnet().devices);
     let narrowed = &pair.devices(explainer, all).unwrap();
     let related = related_rules(explainer, &explainer.apply_full_policy(narrowed).unwrap(), pair);
     let whole: Vec<Device> = all.iter().filter(|it| narrowed.iter().any(|other| other.id == it.id)).cloned().collect();
-    [(narrowed, related), (&whole, explainer.policy.rules.iter().flatten().collect())]
+    let every =
+        explainer.policy.rules.iter().flatten().enumerate().map(|(position, _)| (Distance::default(), position));
+    [(narrowed, related), (&whole, every.collect())]
         .map(|(devices, rules)| near_misses(explainer, &locations, devices, rules, pair).unwrap())
 }
 
@@ -456,8 +476,14 @@ fn missed(
     let (section, number) = rule.number;
     if let Some(unmet) = explainer.unmet_postures(&rule.postures, pair.source)? {
         let for_any_posture = Rule { postures: Arc::default(), ..rule.clone() };
-        if passes(&single_rule_filter(explainer, devices, for_any_posture, pair.node)?, &pair.packets) {
+        let filter = single_rule_filter(explainer, devices, for_any_posture, pair.node)?;
+        if passes(&filter, &pair.packets) {
             return Ok(Some((Distance::default(), NearMiss::of_posture(locations.entry(section, number), &unmet))));
+        }
+        if pair.packets.iter().any(|packet| filter.iter().any(|it| it.is_from(packet.from) && it.is_to(packet.to))) {
+            let why = shortened(format!("the rule is for another port or protocol, and {unmet}"));
+            let miss = NearMiss { rule: locations.entry(section, number), why, is_posture_unmet: false };
+            return Ok(Some((Distance::of(rule, 2), miss)));
         }
     }
     let everything = Access { protocol: None, destinations: vec![(Alias::Any, [Ports::ALL].into())] };
@@ -468,7 +494,7 @@ fn missed(
     let own = rule.has_self();
     let from_all = match own {
         true => rule.clone(),
-        false => Rule { sources: [Alias::DangerAll].into(), ..rule.clone() },
+        false => Rule { sources: [Alias::DangerAll].into(), postures: Arc::default(), ..rule.clone() },
     };
     let filter = single_rule_filter(explainer, devices, from_all, pair.node)?;
     let candidates: Vec<(&FilterRule, &FilterPacket)> =
@@ -499,11 +525,8 @@ fn missed(
     } else {
         return Ok(None);
     };
-    let targets = rule.access.iter().flat_map(|access| &access.destinations);
-    let breadth =
-        targets.map(|(alias, ports)| 2 * u8::from(*alias == Alias::Any) + u8::from(ports.contains(&Ports::ALL)));
     Ok(Some((
-        Distance { mismatch: rank, breadth: breadth.min().unwrap_or_default() },
+        Distance::of(rule, rank),
         NearMiss { rule: locations.entry(section, number), why: shortened(reason), is_posture_unmet: false },
     )))
 }

@@ -15,7 +15,7 @@ pub(super) fn explain(explainer: &Explainer, source: &str, app: &str) -> Result<
     let (allowed, denied): (Vec<_>, Vec<_>) = visitors(explainer, users(explainer, source)?, app)?
         .into_iter()
         .partition(|visitor| grants.decide(state, visitor, app).is_ok());
-    let (locations, mut notes) = (RuleLocations::of(&explainer.text), notes(explainer, app));
+    let (locations, mut notes) = (RuleLocations::of(&explainer.policy.layout), notes(explainer, app));
     let (mut rules, mut near_misses) = (Vec::new(), Vec::new());
     let refused = denied.first().map(|visitor| (visitor, grants.decide(state, visitor, app)));
     for grant in grants.of(app) {
@@ -75,7 +75,7 @@ pub(super) fn allowed_sources(explainer: &Explainer, app: &str) -> Result<Allowe
     let allowed = all.iter().filter(|visitor| grants.decide(state, visitor, app).is_ok());
     let source = |visitor: &Visitor| {
         let user = state.user(visitor.user)?;
-        let (email, destinations) = (user.email.clone(), vec![app.to_owned()]);
+        let (email, destinations) = (user.email.clone(), [app.to_owned()].into());
         Some(AllowedSource { user: user.name.clone(), email, destinations, ..AllowedSource::default() })
     };
     let mut sources: Vec<_> = allowed.filter_map(source).collect();

@@ -1,10 +1,10 @@
 //! Evaluates the policy for one connection whose path is already known.
 
 use super::super::budget::Budget;
-use super::super::tailnet::Device;
+use super::super::view::PolicyView;
 use super::obstacles::behind;
 use super::subject::Subject;
-use super::{AccessExplanation, ExplainError, Explainer, access};
+use super::{AccessExplanation, ExplainError, Explainer, PolicyInput, access};
 use ipnet::IpNet;
 use quorumscale_state::{Node, ServiceName, State};
 use std::net::IpAddr;
@@ -31,28 +31,33 @@ pub struct Connection<'a> {
 
 impl Connection<'_> {
     /// Evaluates the active policy, as if both ends had access to the tailnet.
-    pub fn explain(&self, state: &State, budget: &Budget) -> Result<AccessExplanation, ExplainError> {
-        let mut explainer = Explainer::new(state.policy().map_or("", |policy| &policy.text), state, budget)?;
-        let policy = explainer.policy.clone();
-        let own = |node| Subject::own(&Device::of(state, node, &policy));
+    pub fn explain(
+        &self,
+        state: &State,
+        active: &PolicyView,
+        budget: &Budget,
+    ) -> Result<AccessExplanation, ExplainError> {
+        let mut explainer = Explainer::new(PolicyInput::new(state, active, None), state, budget)?;
+        let source = Subject::own(&explainer.device(self.source));
         let receiver = match self.receiver {
-            Receiver::Node(node) => own(node),
-            Receiver::Router(node, route) => behind(Device::of(state, node, &policy), route, self.address),
+            Receiver::Node(node) => Subject::own(&explainer.device(node)),
+            Receiver::Router(node, route) => behind(explainer.device(node), route, self.address),
             Receiver::Service(name) => explainer.subject_of_service(name.clone()),
         };
-        let ends = (&[own(self.source)], &[Subject { ips: vec![self.address], ..receiver }]);
+        let ends = (&[source], &[Subject { ips: vec![self.address], ..receiver }]);
         access::evaluate(&explainer, ends.0, ends.1, self.protocol, self.port)
     }
 
     /// Evaluates the active policy for a Tailscale SSH session.
     pub fn explain_ssh(
         state: &State,
+        active: &PolicyView,
         source: &Node,
         user: &str,
         destination: &Node,
         budget: &Budget,
     ) -> Result<super::SshExplanation, ExplainError> {
-        let explainer = Explainer::new(state.policy().map_or("", |policy| &policy.text), state, budget)?;
+        let explainer = Explainer::new(PolicyInput::new(state, active, None), state, budget)?;
         super::ssh::explain(&explainer, &source.id.to_string(), &format!("{user}@{}", destination.id))
     }
 }

@@ -4,13 +4,15 @@
 //! same code that renders them for clients. The responsible rule is found by repeating the query against single-rule
 //! policies, so an explanation cannot differ from the actual behavior. Only the queried nodes and their routers are
 //! evaluated, with only the routes to the queried addresses, so the cost grows with the number of rules, not with the
-//! size of the tailnet. For a query about many nodes, `pairs.rs` selects one pair for each pair of classes. Plain
-//! WireGuard peers enforce nothing, so `wireguard.rs` derives their results from the client's netmap.
+//! size of the tailnet. For a query about many nodes, `pairs.rs` selects one pair for each pair of classes. A
+//! filter alone doesn't decide for plain WireGuard peers and exit nodes, so `exceptions.rs` checks the client's netmap.
 
 mod access;
 mod apps;
 mod client_rules;
 pub(crate) mod connection;
+mod exceptions;
+mod input;
 mod obstacles;
 mod pairs;
 mod posture;
@@ -26,9 +28,9 @@ mod tag;
 mod test_report;
 #[cfg(test)]
 mod tests;
-mod wireguard;
 
 pub use access::{AccessExplanation, Pair};
+pub use input::PolicyInput;
 pub use preview::{PreviewMatch, PreviewSubject, group_members, preview};
 pub use route::{RouteApprover, RouteExplanation, RouteUse};
 pub use rule_location::Place;
@@ -40,19 +42,23 @@ pub use subject::End;
 pub use tag::{TagExplanation, TagOwner};
 pub use test_report::{Trial, Trials, trials, trials_within};
 
+use super::alias::Alias;
 use super::budget::{Budget, OverBudget};
 use super::classes::Classes;
 use super::document_rules::{Rule, SshRule};
 use super::errors::shortened;
-use super::tailnet::{Device, PolicyService, Tailnet};
+use super::membership::Membership;
+use super::program::Program;
+use super::tailnet::{Device, PolicyService, PolicyUser, Tailnet};
 use super::user_index::UserIndex;
 use super::wire_filter::ClassFilter;
 use super::{Policy, PolicyError, membership, wire_ssh};
 use client_rules::{ClientSshRule, FilterRule};
 use pairs::NodePair;
-use quorumscale_state::{NodeId, State};
+use quorumscale_state::{Node, NodeId, State};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use std::cell::OnceCell;
 use std::sync::Arc;
 
 /// A query about a policy.
@@ -138,14 +144,15 @@ pub fn explain(text: &str, state: &State, question: &Question) -> Result<Explana
 }
 
 /// Like [`explain`], with the caller's budget.
-pub fn explain_within(
-    text: &str,
+pub fn explain_within<'p>(
+    policy: impl Into<PolicyInput<'p>>,
     state: &State,
     question: &Question,
     budget: &Budget,
 ) -> Result<Explanation, ExplainError> {
-    let state = &*quorumscale_state::policy_names::for_text(state, text);
-    let mut explainer = Explainer::new(text, state, budget)?;
+    let policy: PolicyInput = policy.into();
+    let state = &*quorumscale_state::policy_names::for_text(state, policy.text);
+    let mut explainer = Explainer::new(policy, state, budget)?;
     let explanation = match question {
         Question::Access { source, destination, protocol } => match super::apps::destination(destination) {
             Some(app) => apps::explain(&explainer, source, app.as_str()).map(Explanation::Access),
@@ -166,10 +173,13 @@ pub fn explain_within(
 
 /// The policy and tailnet that a query is evaluated against.
 struct Explainer<'e> {
-    text: std::borrow::Cow<'e, str>,
     policy: Arc<Policy>,
     state: &'e State,
-    tailnet: Tailnet,
+    /// All nodes by class, if the policy is the active one.
+    active: Option<&'e Classes>,
+    program: OnceCell<Arc<Program>>,
+    /// A query about single nodes under the active policy doesn't need this.
+    tailnet: OnceCell<Tailnet>,
     users: UserIndex,
     /// The queried service, with a placeholder as its host. Other services don't affect the result.
     service: Option<PolicyService>,
@@ -182,24 +192,56 @@ const FILTER_COPIES: usize = 6;
 const STEPS_PER_TAG: usize = 25;
 
 impl<'e> Explainer<'e> {
-    fn new(text: &'e str, state: &'e State, budget: &'e Budget) -> Result<Self, PolicyError> {
-        let policy = Arc::new(Policy::parse_submitted(text, state)?);
-        let tailnet = Tailnet::of(state, &policy);
-        let users = membership::index(&tailnet.users);
-        Ok(Self {
-            text: quorumscale_util::hujson::normalize(text),
-            users,
-            policy,
-            state,
-            tailnet,
-            service: None,
-            budget,
-        })
+    fn new(input: PolicyInput<'e>, state: &'e State, budget: &'e Budget) -> Result<Self, PolicyError> {
+        let (policy, users, program) = match input.compiled {
+            Some(view) => {
+                (view.policy.clone(), view.classes.users.clone(), OnceCell::from(view.classes.program.clone()))
+            }
+            None => {
+                let policy = Arc::new(Policy::parse_submitted(input.text, state)?);
+                let users: Vec<PolicyUser> = state.users().map(|user| PolicyUser::of(state, user)).collect();
+                (policy, membership::index(&users), OnceCell::new())
+            }
+        };
+        let active = input.compiled.map(|view| &view.classes);
+        Ok(Self { policy, state, active, program, tailnet: OnceCell::new(), users, service: None, budget })
+    }
+
+    fn tailnet(&self) -> &Tailnet {
+        self.tailnet.get_or_init(|| Tailnet::of(self.state, &self.policy))
+    }
+
+    /// Returns a node as the policy sees it. Indexing a connector's routes again would take longer than most queries.
+    fn device(&self, node: &Node) -> Device {
+        let known = self.active.and_then(|classes| classes.classified(node.id));
+        known.map_or_else(|| Device::of(self.state, node, &self.policy), |known| known.device.clone())
+    }
+
+    /// Returns the subnet routers and exit nodes, ordered by ID.
+    fn routers(&self) -> Vec<Device> {
+        match self.active {
+            Some(classes) => {
+                classes.routers.iter().filter_map(|id| classes.classified(*id)).map(|it| it.device.clone()).collect()
+            }
+            None => self.tailnet().devices.iter().filter(|it| it.exit || !it.routes.is_empty()).cloned().collect(),
+        }
+    }
+
+    /// Evaluates aliases that appear in the policy's packet rules.
+    fn membership(&self, aliases: impl Iterator<Item = Alias>) -> Membership<'_> {
+        match self.active {
+            Some(classes) => Membership::of_rules(&classes.program.selectors, &self.policy.names, &self.users),
+            None => Membership::new(aliases, &self.policy.names, &self.users),
+        }
     }
 
     /// Applies the whole policy to some nodes.
     fn apply_full_policy(&self, devices: &[Device]) -> Result<Classes, OverBudget> {
-        self.apply(&self.policy, devices)
+        let program = match self.program.get() {
+            Some(program) => program.clone(),
+            None => Program::within(self.budget, &self.policy, &[])?,
+        };
+        self.classify(&self.policy, self.program.get_or_init(|| program).clone(), devices)
     }
 
     /// Applies a policy that has only this rule.
@@ -217,11 +259,16 @@ impl<'e> Explainer<'e> {
     }
 
     fn apply(&self, policy: &Policy, devices: &[Device]) -> Result<Classes, OverBudget> {
+        self.classify(policy, Program::within(self.budget, policy, &[])?, devices)
+    }
+
+    fn classify(&self, policy: &Policy, program: Arc<Program>, devices: &[Device]) -> Result<Classes, OverBudget> {
         for device in devices {
             let tags = if let quorumscale_state::Owner::Tags(tags) = &device.owner { tags.len() } else { 0 };
             self.budget.spend(tags * STEPS_PER_TAG + device.routes.len())?;
         }
-        Classes::within(self.budget, policy, &[], &self.users, devices.iter().cloned(), self.service.as_slice())
+        let (devices, services) = (devices.iter().cloned(), self.service.as_slice());
+        Classes::measured(self.budget, policy, program, &self.users, devices, services).map(|(classes, _)| classes)
     }
 
     /// Renders a node's packet filter and parses it as a client does. It is not cached, so memory stays bounded.
@@ -254,6 +301,25 @@ impl<'e> Explainer<'e> {
         self.budget.spend(200 + bytes / 4)?;
         Ok(client_rules::ssh(&wire_ssh::policy(classes, classified, Default::default())))
     }
+}
+
+/// Returns the near misses with the lowest ranks, and among those the earliest. Each candidate has the lowest rank that
+/// its rule can get and the rule's position, so that most rules don't have to be evaluated.
+fn closest<R: Copy + Ord>(
+    mut candidates: Vec<(R, usize)>,
+    evaluate: impl Fn(usize) -> Result<Option<(R, NearMiss)>, OverBudget>,
+) -> Result<Vec<NearMiss>, OverBudget> {
+    candidates.sort_unstable();
+    let mut near: Vec<((R, usize), NearMiss)> = Vec::new();
+    for (lowest, position) in candidates {
+        if near.get(MAX_NEAR_MISSES - 1).is_some_and(|(last, _)| *last < (lowest, position)) {
+            break;
+        }
+        near.extend(evaluate(position)?.map(|(rank, miss)| ((rank, position), miss)));
+        near.sort_by_key(|(order, _)| *order);
+        near.truncate(MAX_NEAR_MISSES);
+    }
+    Ok(near.into_iter().map(|(_, miss)| miss).collect())
 }
 
 /// Returns the verdict for `allowed` out of `all` pairs.

@@ -35,10 +35,9 @@ impl Explainer<'_> {
             .filter(|(_, route)| Some(route.prefix_len()) > served_length)
             .filter_map(|(node, route)| Some((node, route, self.why_unused(node, route)?)));
         match unused.max_by_key(|(node, route, _)| (route.prefix_len(), node.approved_routes.contains(route))) {
-            Some((node, route, reason)) => Some(MissingRoute {
-                destination: behind(Device::of(self.state, node, &self.policy), route, ip),
-                reason,
-            }),
+            Some((node, route, reason)) => {
+                Some(MissingRoute { destination: behind(self.device(node), route, ip), reason })
+            }
             None if served.device.is_none() => Some(MissingRoute {
                 destination: behind(Device::placeholder(&Owner::Tags(BTreeSet::new())), ip.into(), ip),
                 reason: "no node has this address or a route to it".into(),

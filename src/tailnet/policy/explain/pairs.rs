@@ -48,20 +48,28 @@ pub(super) struct PairGroup<'q> {
 }
 
 /// The properties of a node that can affect a result: its class, and the [`address_kind`] of each address.
-type Likeness = (ClassId, Vec<(bool, bool)>);
+type Likeness = (Class, Vec<(bool, bool)>);
+
+/// A class among those of the active policy, or among those of the query, which are numbered separately.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+enum Class {
+    Active(ClassId),
+    Queried(ClassId),
+}
 
 impl<'s> Query<'s> {
     pub fn new(explainer: &Explainer, sources: &'s [Subject], destinations: &'s [Subject]) -> Result<Self, OverBudget> {
         let mut devices = explainer.devices_of(&[sources, destinations])?;
-        let mut classes = explainer.apply_full_policy(&devices)?;
+        let unclassified: Vec<Device> =
+            devices.iter().filter(|it| known_class(explainer, it.id).is_none()).cloned().collect();
+        let mut classes = explainer.apply_full_policy(&unclassified)?;
         let rows = partition(explainer, &classes, sources);
         let mut columns = partition(explainer, &classes, destinations);
         columns.retain(|members| members[0].1.device.is_some());
         // A filter lists each of its sources, so it is much shorter without the nodes that others represent.
         let examples: HashSet<NodeId> = examples(&rows, destinations).chain(examples(&columns, sources)).collect();
-        let count = devices.len();
         devices.retain(|device| examples.contains(&device.id) || !device.routes.is_empty());
-        if devices.len() < count {
+        if !devices.iter().map(|it| it.id).eq(unclassified.iter().map(|it| it.id)) {
             drop(classes);
             classes = explainer.apply_full_policy(&devices)?;
         }
@@ -183,9 +191,16 @@ fn partition<'s>(explainer: &Explainer, classes: &Classes, subjects: &'s [Subjec
 /// Returns `None` for a subject whose results depend on more than its class: a router for a queried address, or a plain
 /// WireGuard peer.
 fn likeness(explainer: &Explainer, classes: &Classes, subject: &Subject) -> Option<Likeness> {
-    let classified = classes.classified(own_node(subject)?)?;
-    let is_ordinary = classified.device.routes.is_empty() && explainer.wireguard_peer(subject).is_none();
-    is_ordinary.then(|| (classified.class, subject.ips.iter().map(address_kind).collect()))
+    let node = own_node(subject).filter(|_| explainer.wireguard_peer(subject).is_none())?;
+    let class = known_class(explainer, node).or_else(|| {
+        classes.classified(node).filter(|it| it.device.routes.is_empty()).map(|it| Class::Queried(it.class))
+    })?;
+    Some((class, subject.ips.iter().map(address_kind).collect()))
+}
+
+/// Returns a node's class under the active policy, unless it has routes, of which a query keeps only some.
+fn known_class(explainer: &Explainer, node: NodeId) -> Option<Class> {
+    explainer.active?.classified(node).filter(|it| it.device.routes.is_empty()).map(|it| Class::Active(it.class))
 }
 
 /// Returns the family of an address, and whether `autogroup:internet` includes it.

@@ -8,14 +8,13 @@ use super::super::bit_set::BitSet;
 use super::super::budget::{Budget, OverBudget};
 use super::super::document_rules::Rule;
 use super::super::ipset::AddressSet;
-use super::super::membership::{self, Membership};
+use super::super::membership::Membership;
+use super::super::parse;
 use super::super::ranges::{INTERNET, Range};
-use super::super::tailnet::PolicyUser;
-use super::super::{Policy, parse};
 use super::access::read_destination;
 use super::rule_location::RuleLocations;
 use super::subject::{Subject, find_user, unknown_user};
-use super::{ExplainError, Explainer};
+use super::{ExplainError, Explainer, PolicyInput};
 use quorumscale_state::{Owner, ServiceName, State, policy_names};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -58,15 +57,16 @@ pub struct PreviewMatch {
     pub postures: Vec<String>,
 }
 
-/// Returns the rules of the policy in `text` that allow traffic from or to the subject, in the order of the text.
-pub fn preview(
-    text: &str,
+/// Returns the rules of a policy that allow traffic from or to the subject, in the order of the text.
+pub fn preview<'p>(
+    policy: impl Into<PolicyInput<'p>>,
     state: &State,
     subject: &PreviewSubject,
     budget: &Budget,
 ) -> Result<Vec<PreviewMatch>, ExplainError> {
-    let state = &*policy_names::for_text(state, text);
-    let mut explainer = Explainer::new(text, state, budget)?;
+    let policy: PolicyInput = policy.into();
+    let state = &*policy_names::for_text(state, policy.text);
+    let mut explainer = Explainer::new(policy, state, budget)?;
     let Target { ends, service, port } = Target::of(&mut explainer, subject)?;
     let policy = &explainer.policy;
     let Some(rules) = &policy.rules else {
@@ -74,7 +74,7 @@ pub fn preview(
         return Ok(vec![PreviewMatch { users, ports, line_number: 0, postures: Vec::new() }]);
     };
     let named = rules.iter().flat_map(aliases).filter(|alias| alias.net().is_none()).cloned();
-    let membership = &Membership::new(named, &policy.names, &explainer.users);
+    let membership = &explainer.membership(named);
     let service = service
         .map(|name| state.service(&name).map_or_else(|| vec![name.clone()], |it| policy_names::of_service(state, it)));
     // A rule applies if it matches any part, and only `autogroup:self` depends on the kind of owner.
@@ -90,7 +90,7 @@ pub fn preview(
         let ips = ends.iter().flat_map(|(_, ips)| ips).map(|ip| Range::from(*ip)).collect();
         endpoints.push(Endpoint { membership, selectors, is_personal, service: service.clone(), ips, budget });
     }
-    let locations = RuleLocations::of(&explainer.text);
+    let locations = RuleLocations::of(&explainer.policy.layout);
     let mut matches = Vec::new();
     for rule in rules.iter().filter(|rule| !rule.access.is_empty() && !rule.is_recorder_access()) {
         for endpoint in &endpoints {
@@ -105,31 +105,27 @@ pub fn preview(
 }
 
 /// Returns the names of the enabled users in each group, role and domain among the sources of these rules.
-pub fn group_members(
-    text: &str,
+pub fn group_members<'p>(
+    policy: impl Into<PolicyInput<'p>>,
     state: &State,
     matches: &[PreviewMatch],
     budget: &Budget,
 ) -> Result<BTreeMap<String, Vec<String>>, ExplainError> {
-    let state = &*policy_names::for_text(state, text);
-    let policy = Policy::parse_submitted(text, state)?;
-    let users = membership::index(&state.users().map(|user| PolicyUser::of(state, user)).collect::<Vec<_>>());
+    let policy: PolicyInput = policy.into();
+    let state = &*policy_names::for_text(state, policy.text);
+    let explainer = Explainer::new(policy, state, budget)?;
     let sources = matches.iter().flat_map(|found| &found.users);
     let groups: BTreeMap<String, Alias> = sources
-        .filter_map(|name| Some((name.clone(), policy.names.alias(name).ok()?)))
+        .filter_map(|name| Some((name.clone(), explainer.policy.names.alias(name).ok()?)))
         .filter(|(_, alias)| alias.is_user_owned() && !alias.is_source_only() && !matches!(alias, Alias::User(_)))
         .collect();
     let aliases: Vec<Alias> = groups.values().cloned().collect();
     let mut members = vec![Vec::new(); aliases.len()];
-    Membership::new(aliases.iter().cloned(), &policy.names, &users).for_each_member(
-        &aliases,
-        budget,
-        |id, group| {
-            let Some(user) = state.user(id).filter(|user| !user.is_disabled()) else { return Ok(()) };
-            members[group].push(user.name.clone());
-            budget.keep(2 * (size_of::<String>() + user.name.len()))
-        },
-    )?;
+    explainer.membership(aliases.iter().cloned()).for_each_member(&aliases, budget, |id, group| {
+        let Some(user) = state.user(id).filter(|user| !user.is_disabled()) else { return Ok(()) };
+        members[group].push(user.name.clone());
+        budget.keep(2 * (size_of::<String>() + user.name.len()))
+    })?;
     Ok(groups.into_keys().zip(members).collect())
 }
 

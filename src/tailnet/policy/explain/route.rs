@@ -5,15 +5,16 @@ use super::super::classes::Classes;
 use super::super::document_rules::{Approver, Rule};
 use super::super::ipset::AddressSet;
 use super::super::membership::Membership;
-use super::super::tailnet::Device;
+use super::super::tailnet::{Device, is_subject};
 use super::client_rules::FilterRule;
 use super::rule_location::{Place, RuleLocations};
 use super::subject::owner;
 use super::{ExplainError, Explainer};
 use ipnet::IpNet;
-use quorumscale_state::NodeId;
+use quorumscale_state::{Node, NodeId};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use std::collections::hash_map::{Entry, HashMap};
 
 /// The maximum number of source nodes listed for each rule.
 const MAX_NAMED: usize = 20;
@@ -74,7 +75,7 @@ pub(super) fn explain(explainer: &Explainer, prefix: &str, node: &str) -> Result
     let node = state
         .find_node(node)
         .ok_or_else(|| ExplainError::Question(format!("no node has the name or ID {node:?}; see \"nodes list\"")))?;
-    let locations = RuleLocations::of(&explainer.text);
+    let locations = RuleLocations::of(&explainer.policy.layout);
     let policy = &explainer.policy;
     // A connector's approvers are a superset of those for any other node.
     let aliases = policy.approvers_of(net, true).into_iter().map(Approver::alias);
@@ -92,12 +93,12 @@ pub(super) fn explain(explainer: &Explainer, prefix: &str, node: &str) -> Result
         primary: state.primary_routes(node.id).contains(&net),
         auto_approved: policy.approvers_of(net, policy.is_connector(node)).into_iter().any(is_owner),
         approvers,
-        uses: uses(explainer, &locations, node.id, net)?,
+        uses: uses(explainer, &locations, node, net)?,
         notes: Vec::new(),
     };
     explanation.notes =
         explainer.no_access(node).into_iter().chain(notes(explainer, &explanation, node.id, is_exit)).collect();
-    explanation.notes.extend(node.wireguard.is_some().then(|| super::wireguard::unfiltered(&node.given_name)));
+    explanation.notes.extend(node.wireguard.is_some().then(|| super::exceptions::unfiltered(&node.given_name)));
     Ok(explanation)
 }
 
@@ -161,46 +162,62 @@ fn approvers(
 }
 
 /// Returns the rules that would allow traffic to the route if it were advertised and approved.
-fn uses(explainer: &Explainer, locations: &RuleLocations, id: NodeId, net: IpNet) -> Result<Vec<RouteUse>, OverBudget> {
-    let mut devices = explainer.tailnet.devices.clone();
-    let Some(router) = devices.iter_mut().find(|device| device.id == id) else { return Ok(Vec::new()) };
+fn uses(
+    explainer: &Explainer,
+    locations: &RuleLocations,
+    node: &Node,
+    net: IpNet,
+) -> Result<Vec<RouteUse>, OverBudget> {
+    if !is_subject(explainer.state, node) {
+        return Ok(Vec::new());
+    }
+    let mut router = explainer.device(node);
     match net.prefix_len() {
         0 => router.exit = true,
         _ => router.routes = [net].into_iter().collect(),
     }
-    let router = router.clone();
-    uses_of(explainer, locations, &devices, &router, &[net])
+    uses_of(explainer, locations, &router, &[net])
 }
 
-/// Returns the rules that allow traffic through `router`, which is one of `devices`, to any of these prefixes.
+/// Returns the rules that allow traffic through `router` to any of these prefixes.
 pub(super) fn uses_of(
     explainer: &Explainer,
     locations: &RuleLocations,
-    devices: &[Device],
     router: &Device,
     nets: &[IpNet],
 ) -> Result<Vec<RouteUse>, OverBudget> {
     // Only nodes are listed as sources, so `*` doesn't need to include any route.
-    let devices: Vec<Device> = devices.iter().map(|device| device.narrowed(&AddressSet::default())).collect();
-    let classes = explainer.apply_full_policy(&devices)?;
-    let mut found = Vec::new();
-    for (rule, source) in explainer.policy.rules.iter().flatten().zip(&classes.program.rule_sources) {
-        if !rule.has_self() && !classes.traits_of(router.id).is_some_and(|traits| traits.filtered.has(*source)) {
-            continue;
+    let narrowed = |device: &Device| device.narrowed(&AddressSet::default());
+    let enforced = explainer.apply_full_policy(&[narrowed(router)])?.rules_at(router.id);
+    let applied;
+    let classes = match explainer.active {
+        Some(classes) => classes,
+        None => {
+            applied = explainer.apply_full_policy(&Vec::from_iter(explainer.tailnet().devices.iter().map(narrowed)))?;
+            &applied
         }
-        let devices = first_sources(explainer, &classes, *source, router)?;
+    };
+    let (mut found, mut by_source) = (Vec::new(), HashMap::new());
+    for (position, rule) in explainer.policy.rules.iter().flatten().enumerate().filter(|(it, _)| enforced.has(*it)) {
+        let source = classes.program.rule_sources[position];
+        let ids: &Vec<NodeId> = match by_source.entry(source) {
+            Entry::Occupied(known) => known.into_mut(),
+            Entry::Vacant(entry) => entry.insert(first_sources(explainer, classes, source, router)?),
+        };
+        let sources = ids.iter().filter_map(|id| classes.classified(*id)).map(|classified| &classified.device);
+        let devices: Vec<Device> = sources.chain([router]).map(narrowed).collect();
         found.extend(route_use(explainer, locations, rule, &devices, router.id, nets)?);
     }
     Ok(found)
 }
 
-/// Returns the router and enough of a rule's sources to name the first ones, ordered by ID.
+/// Returns enough of a rule's sources to name the first ones, ordered by ID and without the router.
 fn first_sources(
     explainer: &Explainer,
     classes: &Classes,
     source: usize,
     router: &Device,
-) -> Result<Vec<Device>, OverBudget> {
+) -> Result<Vec<NodeId>, OverBudget> {
     let spec = &classes.program.sources[source];
     let mut ids = Vec::new();
     for class in classes.source(source).from.iter().map(|class| classes.class(class)) {
@@ -216,10 +233,11 @@ fn first_sources(
     ids.truncate(MAX_NAMED);
     // The sources for `autogroup:self`.
     let own = router.user().into_iter().flat_map(|user| classes.devices_of(user));
-    ids.extend(own.map(|device| device.id).take(MAX_NAMED + 1).chain([router.id]));
+    ids.extend(own.map(|device| device.id).filter(|node| *node != router.id).take(MAX_NAMED));
     ids.sort_unstable();
     ids.dedup();
-    Ok(ids.into_iter().filter_map(|id| classes.classified(id)).map(|classified| classified.device.clone()).collect())
+    ids.shrink_to_fit();
+    Ok(ids)
 }
 
 fn route_use(

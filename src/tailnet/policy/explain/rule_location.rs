@@ -1,10 +1,12 @@
 //! Locates rules in a policy document.
 
 use super::super::hujson::Document;
-use jsonc_parser::ast::Value;
-use jsonc_parser::common::Ranged;
+use super::super::layout::{Layout, Position, span};
+use jsonc_parser::ast::{Object, Value};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use std::cell::{OnceCell, RefCell};
+use std::ops::Range;
 
 /// A rule's location and its original text.
 #[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
@@ -20,73 +22,41 @@ pub struct Place {
 
 /// Looks up the locations of entries in a document.
 pub(super) struct RuleLocations<'t> {
-    text: &'t str,
-    document: Option<Document<'t>>,
-    /// The line and column of every [`STRIDE`]th byte, so that finding a position doesn't scan the whole text.
-    marks: Vec<Position>,
-}
-
-const STRIDE: usize = 256;
-
-#[derive(Clone, Copy)]
-struct Position {
-    line: usize,
-    column: usize,
-}
-
-impl Position {
-    fn after(self, bytes: &[u8]) -> Self {
-        bytes.iter().fold(self, |Self { line, column }, byte| match byte {
-            b'\n' => Self { line: line + 1, column: 1 },
-            // A UTF-8 continuation byte.
-            0x80..=0xbf => Self { line, column },
-            _ => Self { line, column: column + 1 },
-        })
-    }
+    layout: &'t Layout,
+    /// The entry that was parsed last, and its bytes.
+    entry: RefCell<(Range<usize>, Option<Object<'t>>)>,
+    /// The whole document, which only lookups by path need.
+    root: OnceCell<Option<Object<'t>>>,
 }
 
 impl<'t> RuleLocations<'t> {
-    /// Indexes a document that has already been validated.
-    pub fn of(text: &'t str) -> Self {
-        let document = Document::read(text).ok();
-        let text = document.as_ref().map_or(text, |document| document.text);
-        let mut marks = vec![Position { line: 1, column: 1 }];
-        for chunk in text.as_bytes().chunks(STRIDE) {
-            marks.push(marks[marks.len() - 1].after(chunk));
-        }
-        Self { text, document, marks }
+    pub fn of(layout: &'t Layout) -> Self {
+        Self { layout, entry: RefCell::new((0..0, None)), root: OnceCell::new() }
     }
 
     /// Locates an entry of a section by its zero-based index.
     pub fn entry(&self, section: &str, number: usize) -> Place {
-        self.at(format!("{section}[{number}]"), self.element(section, number))
+        self.at(format!("{section}[{number}]"), self.layout.entry(section, number))
     }
 
     /// Returns the line of an entry without copying its text.
     pub fn line(&self, section: &str, number: usize) -> usize {
-        self.position(self.element(section, number).map_or(0, |value| value.range().start)).line
-    }
-
-    fn element(&self, section: &str, number: usize) -> Option<&Value<'t>> {
-        match self.member(&[section])? {
-            Value::Array(list) => list.elements.get(number),
-            _ => None,
-        }
-    }
-
-    fn position(&self, offset: usize) -> Position {
-        self.marks[offset / STRIDE].after(&self.text.as_bytes()[offset - offset % STRIDE..offset])
+        self.layout.position(self.layout.entry(section, number).start).line
     }
 
     /// Locates a member of nested objects.
     pub fn path(&self, path: &[&str]) -> Place {
         let (last, first) = path.split_last().map_or(("", path), |(last, first)| (*last, first));
-        self.at(format!("{}[{last:?}]", first.join(".")), self.member(path))
+        self.at(format!("{}[{last:?}]", first.join(".")), self.member(path).map(span).unwrap_or_default())
     }
 
     /// Returns the strings in a list field of a rule, such as `src` or `dst`.
     pub fn texts(&self, section: &str, number: usize, field: &str) -> Vec<String> {
-        self.element(section, number).and_then(|rule| member(rule, field)).map(strings).unwrap_or_default()
+        let (bytes, mut entry) = (self.layout.entry(section, number), self.entry.borrow_mut());
+        if entry.0 != bytes {
+            *entry = (bytes.clone(), self.parse(bytes));
+        }
+        entry.1.as_ref().and_then(|rule| member(rule, field)).map(strings).unwrap_or_default()
     }
 
     /// Returns the strings in the list at `path`.
@@ -104,23 +74,27 @@ impl<'t> RuleLocations<'t> {
         }
     }
 
-    fn member(&self, path: &[&str]) -> Option<&Value<'t>> {
-        let root = self.document.as_ref()?.root.as_ref()?;
-        let (first, rest) = path.split_first()?;
-        let named = |name: &str| name.eq_ignore_ascii_case(first);
-        let value = root.properties.iter().find(|property| named(property.name.as_str()))?;
-        rest.iter().try_fold(&value.value, |value, name| member(value, name))
+    fn parse(&self, bytes: Range<usize>) -> Option<Object<'t>> {
+        let layout: &'t Layout = self.layout;
+        Document::read(&layout.text[bytes]).ok()?.root
     }
 
-    fn at(&self, name: String, value: Option<&Value>) -> Place {
-        let (start, end) = value.map_or((0, 0), |value| (value.range().start, value.range().end));
-        let Position { line, column } = self.position(start);
-        Place { name, line, column, text: self.text.get(start..end).unwrap_or_default().into() }
+    fn member(&self, path: &[&str]) -> Option<&Value<'t>> {
+        let root = self.root.get_or_init(|| self.parse(0..self.layout.text.len())).as_ref()?;
+        let (first, rest) = path.split_first()?;
+        rest.iter().try_fold(member(root, first)?, |value, name| match value {
+            Value::Object(object) => member(object, name),
+            _ => None,
+        })
+    }
+
+    fn at(&self, name: String, bytes: Range<usize>) -> Place {
+        let Position { line, column } = self.layout.position(bytes.start);
+        Place { name, line, column, text: self.layout.text[bytes].into() }
     }
 }
 
-fn member<'v, 'a>(value: &'v Value<'a>, name: &str) -> Option<&'v Value<'a>> {
-    let Value::Object(object) = value else { return None };
+fn member<'v, 'a>(object: &'v Object<'a>, name: &str) -> Option<&'v Value<'a>> {
     let found = object.properties.iter().find(|property| property.name.as_str().eq_ignore_ascii_case(name));
     found.map(|property| &property.value)
 }

@@ -6,7 +6,7 @@
 use super::super::alias::Alias;
 use super::super::auto_approvers::approves_host;
 use super::super::budget::OverBudget;
-use super::super::tailnet::{Device, PolicyService};
+use super::super::tailnet::{Device, PolicyService, Tailnet};
 use super::route::{RouteApprover, RouteUse, uses_of};
 use super::rule_location::RuleLocations;
 use super::subject::{Subject, owner};
@@ -15,6 +15,7 @@ use ipnet::IpNet;
 use quorumscale_state::{HostApproval, HostHealth, Node, NodeId, Owner, Service, ServiceName};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use std::cell::OnceCell;
 use std::collections::BTreeSet;
 
 /// The result of a service query.
@@ -45,9 +46,8 @@ pub(super) fn explain(explainer: &mut Explainer, name: &str, node: &str) -> Resu
         .find_node(node)
         .ok_or_else(|| ExplainError::Question(format!("no node has the name or ID {node:?}; see \"nodes list\"")))?;
     let service = explainer.select_service(name);
-    let locations = RuleLocations::of(&explainer.text);
+    let locations = RuleLocations::of(&explainer.policy.layout);
     let approvers = approvers(explainer, &locations, &service, node)?;
-    let devices = explainer.tailnet.devices.iter().cloned().chain([placeholder_host()]).collect::<Vec<_>>();
     let addresses: Vec<IpNet> = service.ips.iter().map(|ip| IpNet::from(*ip)).collect();
     let mut notes = Vec::from_iter(explainer.service_note(&service.name));
     notes.extend(state.service(&service.name).and_then(|service| host_note(explainer, service, node)));
@@ -62,7 +62,7 @@ pub(super) fn explain(explainer: &mut Explainer, name: &str, node: &str) -> Resu
         approved: state.host_approval(&service.name, node.id).is_some_and(HostApproval::is_approved),
         auto_approved: approvers.iter().any(|approver| approver.matches),
         approvers,
-        uses: uses_of(explainer, &locations, &devices, &placeholder_host(), &addresses)?,
+        uses: uses_of(explainer, &locations, &placeholder_host(), &addresses)?,
         notes,
     })
 }
@@ -108,9 +108,17 @@ impl Explainer<'_> {
 
     /// Makes the placeholder the only host of a service in all later evaluations, and returns the service.
     fn select_service(&mut self, name: ServiceName) -> PolicyService {
-        self.tailnet.add_placeholder_services(std::iter::once(&name));
-        let service = self.tailnet.services.iter().find(|service| service.name == name);
-        let service = service.expect("a placeholder replaces a missing service").clone();
+        let service = match self.state.service(&name) {
+            Some(service) => PolicyService::of(self.state, service),
+            None => {
+                // Placeholders for nodes must not get the same addresses.
+                let mut tailnet = self.tailnet.take().unwrap_or_else(|| Tailnet::of(self.state, &self.policy));
+                tailnet.add_placeholder_services(std::iter::once(&name));
+                let service = tailnet.services.iter().find(|service| service.name == name).cloned();
+                self.tailnet = OnceCell::from(tailnet);
+                service.expect("a placeholder replaces a missing service")
+            }
+        };
         self.service.insert(PolicyService { hosts: [placeholder_host().id].into(), ..service }).clone()
     }
 
@@ -135,7 +143,7 @@ fn approvers(
 ) -> Result<Vec<RouteApprover>, OverBudget> {
     let mut found = Vec::new();
     for (key, approvers) in explainer.policy.service_approvers(&service.aliases, &service.tags) {
-        explainer.budget.spend(explainer.text.len() / 16)?;
+        explainer.budget.spend(explainer.policy.layout.text.len() / 16)?;
         let path = ["autoApprovers", "services", key];
         let place = locations.path(&path);
         // Each approver holds a copy of the whole list, which is copied again into the response.

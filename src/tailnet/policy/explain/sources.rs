@@ -3,12 +3,14 @@
 use super::access::{allowed_groups, read_destination, read_protocol};
 use super::pairs::{PairGroup, Query};
 use super::subject::Subject;
-use super::{ExplainError, Explainer};
+use super::{ExplainError, Explainer, PolicyInput};
 use crate::Budget;
-use quorumscale_state::{NodeId, Owner, State, policy_names};
+use crate::bit_set::BitSet;
+use quorumscale_state::{Owner, State, policy_names};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeSet, HashMap};
+use std::sync::Arc;
 
 /// The users and nodes that can reach a destination.
 #[derive(Clone, Debug, Default, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
@@ -30,19 +32,20 @@ pub struct AllowedSource {
     pub node_id: Option<String>,
     pub tags: Vec<String>,
     /// The parts of the destination that the source can reach.
-    pub destinations: Vec<String>,
+    pub destinations: Arc<[String]>,
 }
 
-/// Evaluates every node and user against a destination such as `db:5432`, under the policy in `text`.
-pub fn allowed_sources(
-    text: &str,
+/// Evaluates every node and user against a destination such as `db:5432`.
+pub fn allowed_sources<'p>(
+    policy: impl Into<PolicyInput<'p>>,
     state: &State,
     destination: &str,
     protocol: &str,
     budget: &Budget,
 ) -> Result<AllowedSources, ExplainError> {
-    let state = &*policy_names::for_text(state, text);
-    let (mut explainer, mut notes) = (Explainer::new(text, state, budget)?, Vec::new());
+    let policy: PolicyInput = policy.into();
+    let state = &*policy_names::for_text(state, policy.text);
+    let (mut explainer, mut notes) = (Explainer::new(policy, state, budget)?, Vec::new());
     if let Some(app) = crate::apps::destination(destination) {
         return super::apps::allowed_sources(&explainer, app.as_str());
     }
@@ -53,30 +56,36 @@ pub fn allowed_sources(
     let names: Vec<String> = destinations.iter().map(|destination| destination.show(&explainer, None).node).collect();
     let candidates = candidates(&explainer);
     let query = Query::new(&explainer, &candidates, &destinations)?;
-    let mut reached: BTreeMap<NodeId, (Owner, BTreeSet<&str>)> = BTreeMap::new();
+    let distinct: Vec<&String> = BTreeSet::from_iter(&names).into_iter().collect();
+    let ranks: Vec<usize> = names.iter().map(|name| distinct.partition_point(|other| *other < name)).collect();
+    let mut reached = vec![BitSet::default(); candidates.len()];
     for pair in allowed_groups(&explainer, &query, protocol, port)?.iter().flat_map(PairGroup::pairs) {
-        let (Some(device), name) = (&pair.source.device, &names[pair.position.1]) else { continue };
-        budget.keep(100 + 2 * name.len())?;
-        reached.entry(device.id).or_insert_with(|| (device.owner.clone(), BTreeSet::new())).1.insert(name);
+        let (source, destination) = pair.position;
+        budget.keep(100 + 2 * names[destination].len())?;
+        reached[source].set(ranks[destination]);
     }
-    let mut sources = Vec::new();
-    for (id, (owner, destinations)) in reached {
-        let (user, tags) = match owner {
-            Owner::User(user) => (state.user(user), Vec::new()),
+    // Most sources reach the same destinations, so they share one list.
+    let mut lists: HashMap<BitSet, Arc<[String]>> = HashMap::new();
+    let mut sources: Vec<AllowedSource> = Vec::new();
+    for (candidate, reached) in candidates.iter().zip(reached) {
+        let Some(device) = candidate.device.as_ref().filter(|_| reached.len() > 0) else { continue };
+        let list = |reached: &BitSet| reached.iter().map(|rank| distinct[rank].clone()).collect::<Arc<[String]>>();
+        let (user, tags) = match &device.owner {
+            Owner::User(user) => (state.user(*user), Vec::new()),
             Owner::Tags(tags) => (None, tags.iter().map(ToString::to_string).collect()),
         };
-        let node = state.node(id);
+        let node = state.node(device.id);
         sources.push(AllowedSource {
             user: user.map(|user| user.name.clone()).unwrap_or_default(),
             email: user.map(|user| user.email.clone()).unwrap_or_default(),
             node: node.map(|node| node.given_name.clone()).unwrap_or_default(),
             node_id: node.map(|node| node.id.to_string()),
             tags,
-            destinations: destinations.into_iter().map(String::from).collect(),
+            destinations: lists.entry(reached).or_insert_with_key(list).clone(),
         });
     }
-    sources.sort_by_cached_key(|source| (source.user.is_empty(), source.user.clone(), source.node.clone()));
-    if explainer.tailnet.devices.iter().any(|device| !device.routes.is_empty()) {
+    sources.sort_by(|a, b| (a.user.is_empty(), &a.user, &a.node).cmp(&(b.user.is_empty(), &b.user, &b.node)));
+    if explainer.tailnet().devices.iter().any(|device| !device.routes.is_empty()) {
         notes.push("hosts behind subnet routers are not listed as sources".into());
     }
     if state.shares().next().is_some() || !explainer.policy.names.external.is_empty() {
@@ -87,9 +96,12 @@ pub fn allowed_sources(
 
 /// Returns the nodes that have access, and a placeholder for each enabled user who has none.
 fn candidates(explainer: &Explainer) -> Vec<Subject> {
-    let Explainer { tailnet, state, .. } = explainer;
+    let (tailnet, state) = (explainer.tailnet(), explainer.state);
     let active: Vec<_> = tailnet.devices.iter().filter(|device| explainer.has_access(device)).collect();
     let owners: BTreeSet<_> = active.iter().filter_map(|device| device.user()).collect();
+    if state.users().all(|user| user.is_disabled() || owners.contains(&user.id)) {
+        return active.into_iter().map(Subject::own).collect();
+    }
     let all = tailnet.with_placeholders(std::iter::empty());
     let placeholders = all.devices.iter().skip(tailnet.devices.len()).filter(|device| {
         let user = device.user().and_then(|id| state.user(id));

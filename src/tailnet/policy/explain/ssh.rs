@@ -5,19 +5,22 @@ use super::super::budget::OverBudget;
 use super::super::classes::Classes;
 use super::super::document_rules::{CheckPeriod, SshRule, SshUser};
 use super::super::errors::shortened;
+use super::super::hujson::Document;
 use super::super::ipset::AddressSet;
+use super::super::layout::Layout;
+use super::super::program::{ClassTraits, CompiledSshRule};
 use super::super::recording::active_tags;
 use super::super::tailnet::Device;
 use super::client_rules::{FilterPacket, FilterRule, Logins};
+use super::exceptions::{Exception, Exceptions};
 use super::pairs::{self, MAX_SHOWN, NodePair, PairGroup, Query};
 use super::rule_location::{Place, RuleLocations};
 use super::subject::{End, Subject};
-use super::wireguard::{Exception, Exceptions};
-use super::{AccessVerdict, ExplainError, Explainer, MAX_NEAR_MISSES, NearMiss, few, verdict};
-use quorumscale_state::{NodeId, Tag};
+use super::{AccessVerdict, ExplainError, Explainer, MAX_NEAR_MISSES, NearMiss, closest, few, verdict};
+use quorumscale_state::{NodeId, SshApproval, Tag};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// The port of the client's built-in SSH server. The packet filter must allow it too.
@@ -71,7 +74,8 @@ impl SshRuleText {
     /// Returns the first `count` SSH rules of a valid policy.
     pub fn list(text: &str, count: usize) -> Vec<Self> {
         let text = &quorumscale_util::hujson::normalize(text);
-        let locations = RuleLocations::of(text);
+        let layout = Document::read(text).map(|document| Layout::of(&document)).unwrap_or_default();
+        let locations = RuleLocations::of(&layout);
         let rule = |number| {
             let [sources, destinations, users] =
                 ["src", "dst", "users"].map(|field| locations.texts("ssh", number, field));
@@ -90,12 +94,16 @@ pub(super) fn explain(explainer: &Explainer, source: &str, destination: &str) ->
     let mut notes = Vec::new();
     let (sources, destinations) = (explainer.subjects(source, &mut notes)?, explainer.subjects(name, &mut notes)?);
     let query = Query::new(explainer, &sources, &destinations)?;
-    let evaluator =
-        SshEvaluator { explainer, classes: &query.classes, locations: RuleLocations::of(&explainer.text), user };
+    let evaluator = SshEvaluator {
+        explainer,
+        classes: &query.classes,
+        locations: RuleLocations::of(&explainer.policy.layout),
+        user,
+    };
     let mut groups = query.groups(explainer)?;
     groups.retain(|group| !group.first.source.routed && !group.first.destination.routed);
     let mut sessions = evaluator.sessions(&groups)?;
-    notes.extend(apply_exceptions(explainer, &query.devices, &mut sessions)?);
+    notes.extend(apply_exceptions(explainer, &query.classes, &mut sessions)?);
     notes.extend(evaluator.apply_recording(&mut sessions)?);
     sessions.sort_unstable_by_key(|session| session.group.first.position);
     let select = |allowed: bool| sessions.iter().filter(move |session| session.decision.is_some() == allowed);
@@ -137,13 +145,24 @@ pub(super) fn explain(explainer: &Explainer, source: &str, destination: &str) ->
     })
 }
 
+/// Returns the near misses of a session as a query finds them, and from all rules.
+#[cfg(test)]
+pub(super) fn both_near_misses(explainer: &Explainer, ends: [&Subject; 2], user: &str) -> [Vec<NearMiss>; 2] {
+    let classes = &explainer.apply_full_policy(&explainer.tailnet().devices).unwrap();
+    let evaluator = SshEvaluator { explainer, classes, locations: RuleLocations::of(&explainer.policy.layout), user };
+    let (pair, rules) = (NodePair { source: ends[0], destination: ends[1], position: (0, 0) }, &explainer.policy.ssh);
+    let every = (0..rules.len()).map(|number| (0, number)).collect();
+    let direct = closest(every, |number| evaluator.missed(number, &rules[number], pair)).unwrap();
+    [evaluator.near(pair).unwrap(), direct]
+}
+
 /// Corrects the sessions that involve plain WireGuard peers, and returns notes about them.
 fn apply_exceptions(
     explainer: &Explainer,
-    devices: &[Device],
+    classes: &Classes,
     sessions: &mut [Session],
 ) -> Result<Vec<String>, OverBudget> {
-    let (exceptions, mut found, mut server) = (Exceptions::new(explainer, devices), Vec::new(), None);
+    let (exceptions, mut found, mut server) = (Exceptions::new(explainer, classes), Vec::new(), None);
     for session in sessions {
         let NodePair { source, destination, .. } = session.group.first;
         let exception = exceptions.between(source, destination)?;
@@ -249,24 +268,31 @@ impl SshEvaluator<'_> {
 
     /// Returns the index of the rule that decides an allowed session. Rules with `check` apply first.
     fn deciding(&self, session: &Session) -> Result<Option<usize>, OverBudget> {
-        let (pair, program) = (session.group.first, &self.classes.program);
-        let bits = |end: &Subject| Some(&self.classes.traits_of(end.device.as_ref()?.id)?.bits);
-        let (Some(from), Some(to)) = (bits(pair.source), bits(pair.destination)) else { return Ok(None) };
-        let rules = || self.explainer.policy.ssh.iter().enumerate();
-        let names: usize = rules().map(|(_, rule)| rule.sources.len() + rule.destinations.len()).sum();
+        let pair = session.group.first;
+        let (Some(from), Some(to)) = (self.traits(pair.source), self.traits(pair.destination)) else { return Ok(None) };
+        let rules = self.explainer.policy.ssh.iter();
+        let names: usize = rules.map(|rule| rule.sources.len() + rule.destinations.len()).sum();
         self.explainer.budget.spend(10 + names)?;
-        let checked = rules().filter(|(_, rule)| rule.check.is_some());
-        let ordered = checked.chain(rules().filter(|(_, rule)| rule.check.is_none())).zip(&program.ssh);
-        let mut candidates = ordered
-            .filter(|(_, it)| (it.destinations.intersects(to) || it.is_for_own(to)) && it.is_from(program, from))
-            .peekable();
-        while let Some(((number, rule), _)) = candidates.next() {
+        let mut candidates = self.rules().filter(|(_, it)| it.is_from(from) && is_enforced_by(it, to)).peekable();
+        while let Some((number, compiled)) = candidates.next() {
             // One of the rules allows the session, so the last one needs no test.
-            if candidates.peek().is_none() || self.accepts(rule.clone(), pair)? {
+            if candidates.peek().is_none() || self.accepts(compiled.rule.clone(), pair)? {
                 return Ok(Some(number));
             }
         }
         Ok(None)
+    }
+
+    /// Returns the compiled rules in evaluation order, each with its index in the document.
+    fn rules(&self) -> impl Iterator<Item = (usize, &CompiledSshRule)> {
+        let written = &self.explainer.policy.ssh;
+        let (checked, accepted): (Vec<usize>, Vec<usize>) =
+            (0..written.len()).partition(|it| written[*it].check.is_some());
+        checked.into_iter().chain(accepted).zip(&self.classes.program.ssh)
+    }
+
+    fn traits(&self, end: &Subject) -> Option<&ClassTraits> {
+        self.classes.traits_of(end.device.as_ref()?.id)
     }
 
     /// Returns true if a policy with only this rule allows the session.
@@ -280,32 +306,39 @@ impl SshEvaluator<'_> {
 
     /// Returns the rules that come closest to allowing the session.
     fn near(&self, pair: NodePair) -> Result<Vec<NearMiss>, OverBudget> {
-        let mut near = Vec::new();
-        for (number, rule) in self.explainer.policy.ssh.iter().enumerate() {
-            near.extend(self.missed(number, rule, pair)?);
-            // Each description may repeat a long login name, so only the closest are kept.
-            near.sort_by_key(|(rank, _)| *rank);
-            near.truncate(MAX_NEAR_MISSES);
-        }
-        Ok(near.into_iter().map(|(_, miss)| miss).collect())
+        let (Some(from), Some(to)) = (self.traits(pair.source), self.traits(pair.destination)) else {
+            return Ok(Vec::new());
+        };
+        let candidates = self.rules().filter_map(|(number, it)| match (it.is_from(from), is_enforced_by(it, to)) {
+            (is_source, true) if is_source || !it.rule.postures.is_empty() => Some((0, number)),
+            (true, _) => Some((1, number)),
+            (false, is_destination) => is_destination.then_some((2, number)),
+        });
+        closest(candidates.collect(), |number| self.missed(number, &self.explainer.policy.ssh[number], pair))
     }
 
     fn missed(&self, number: usize, rule: &SshRule, pair: NodePair) -> Result<Option<(u8, NearMiss)>, OverBudget> {
         self.explainer.budget.spend(self.user.len())?;
-        if let Some(unmet) = self.explainer.unmet_postures(&rule.postures, pair.source)?
-            && self.accepts(SshRule { postures: Arc::default(), ..rule.clone() }, pair)?
-        {
-            return Ok(Some((0, NearMiss::of_posture(self.locations.entry("ssh", number), &unmet))));
-        }
         let all_nodes = || vec![Alias::Member, Alias::Tagged];
         let requested_user = || vec![SshUser::Literal(self.user.into())];
+        let for_any_posture = || SshRule { postures: Arc::default(), ..rule.clone() };
+        if let Some(unmet) = self.explainer.unmet_postures(&rule.postures, pair.source)? {
+            if self.accepts(for_any_posture(), pair)? {
+                return Ok(Some((0, NearMiss::of_posture(self.locations.entry("ssh", number), &unmet))));
+            }
+            if self.accepts(SshRule { users: requested_user(), ..for_any_posture() }, pair)? {
+                let why = shortened(format!("the rule is for other login names, and {unmet}"));
+                let miss = NearMiss { rule: self.locations.entry("ssh", number), why, is_posture_unmet: false };
+                return Ok(Some((1, miss)));
+            }
+        }
         let is_accepted = |rule: SshRule| self.accepts(rule, pair);
         let texts = |field: &str| few(&self.locations.texts("ssh", number, field));
         let is_source = is_accepted(SshRule { destinations: all_nodes(), users: requested_user(), ..rule.clone() })?;
         let is_pair = is_accepted(SshRule { users: requested_user(), ..rule.clone() })?;
         let own = rule.destinations.contains(&Alias::SelfOwned);
         let is_destination =
-            !own && is_accepted(SshRule { sources: all_nodes(), users: requested_user(), ..rule.clone() })?;
+            !own && is_accepted(SshRule { sources: all_nodes(), users: requested_user(), ..for_any_posture() })?;
         let (rank, reason) = if is_pair {
             (
                 0,
@@ -327,25 +360,34 @@ impl SshEvaluator<'_> {
 
     /// Describes the unexpired approvals between the nodes.
     fn approvals(&self, sources: &[Subject], destinations: &[Subject]) -> Result<Vec<String>, OverBudget> {
-        self.explainer.budget.spend(2 * sources.len() * destinations.len())?;
-        let ids = |subjects: &[Subject]| -> Vec<NodeId> {
+        let ids = |subjects: &[Subject]| -> BTreeSet<NodeId> {
             subjects.iter().filter_map(|subject| subject.device.as_ref()).map(|device| device.id).collect()
         };
         let state = self.explainer.state;
         let name = |id: NodeId| state.node(id).map_or_else(String::new, |node| node.given_name.clone());
-        let (from, to) = (ids(sources), ids(destinations));
-        let pairs = from.iter().flat_map(|from| to.iter().map(move |to| (*from, *to)));
-        let approved = pairs.filter_map(|(from, to)| Some((from, to, state.ssh_approval(from, to)?)));
-        let unexpired = approved.filter(|(_, _, approval)| approval.until > state.clock());
-        let text = |(from, to, approval): (NodeId, NodeId, &Arc<quorumscale_state::SshApproval>)| {
+        let (sources, destinations) = (ids(sources), ids(destinations));
+        let mut unexpired = Vec::new();
+        for from in sources {
+            for to in state.ssh_approval_destinations(from) {
+                self.explainer.budget.spend(20)?;
+                let approval = state.ssh_approval(from, to).filter(|_| destinations.contains(&to));
+                unexpired.extend(approval.filter(|it| it.until > state.clock()).map(|it| (from, to, it)));
+            }
+        }
+        let text = |(from, to, approval): (NodeId, NodeId, &Arc<SshApproval>)| {
             let (from, to) = (name(from), name(to));
             format!(
                 "the SSH check from {from} to {to} was approved by {} and is valid until {}",
                 approval.by, approval.until
             )
         };
-        Ok(unexpired.take(MAX_NEAR_MISSES).map(text).collect())
+        Ok(unexpired.into_iter().take(MAX_NEAR_MISSES).map(text).collect())
     }
+}
+
+/// Returns whether a rule may give the nodes of a class an entry.
+fn is_enforced_by(rule: &CompiledSshRule, class: &ClassTraits) -> bool {
+    rule.destinations.intersects(&class.bits) || rule.is_for_own(&class.bits)
 }
 
 fn period_text(period: CheckPeriod) -> String {

@@ -5,7 +5,7 @@ use super::super::budget::OverBudget;
 use super::super::ipset::AddressSet;
 use super::super::membership::Membership;
 use super::super::ranges::Range;
-use super::super::tailnet::Device;
+use super::super::tailnet::{Device, is_subject};
 use super::super::users::UserToken;
 use super::{ExplainError, Explainer, MAX_NEAR_MISSES, few};
 use quorumscale_state::lookup::UserLookupError;
@@ -69,6 +69,10 @@ impl Explainer<'_> {
     /// placeholder. Nodes without access are omitted, with a note.
     pub fn subjects(&self, text: &str, notes: &mut Vec<String>) -> Result<Vec<Subject>, ExplainError> {
         let subjects = self.resolve(text, notes)?;
+        let mut users = subjects.iter().filter_map(|it| self.state.user(it.device.as_ref()?.user()?));
+        if users.all(|user| policy_names::foreign_names(self.state, user).next().is_none()) {
+            return Ok(subjects);
+        }
         let is_asked = |user| subjects.iter().filter_map(|it| it.device.as_ref()).any(|it| it.user() == Some(user));
         let namesakes = policy_names::namesakes(self.state).into_iter().filter(|it| it.user.is_some_and(is_asked));
         let warnings = namesakes.take(MAX_NEAR_MISSES).map(|it| crate::namesake_warning(&it));
@@ -94,7 +98,7 @@ impl Explainer<'_> {
             return self.address(ip);
         }
         if let Some(node) = self.state.find_node(text) {
-            return Ok(self.tailnet.devices.iter().filter(|device| device.id == node.id).map(Subject::own).collect());
+            return Ok(Vec::from_iter(is_subject(self.state, node).then(|| Subject::own(&self.device(node)))));
         }
         match self.policy.names.alias(text) {
             Ok(Alias::Net(net) | Alias::Host(_, net)) => {
@@ -165,13 +169,13 @@ impl Explainer<'_> {
         let new: Vec<String> = listed.into_iter().chain(more).filter(|note| !notes.contains(note)).collect();
         notes.extend(new);
         let is_match = |device: &Device| is_owner(&device.owner);
-        let devices = self.tailnet.devices.iter().filter(|device| is_match(device) && self.has_access(device));
+        let devices = self.tailnet().devices.iter().filter(|device| is_match(device) && self.has_access(device));
         let matching: Vec<Subject> = devices.map(Subject::own).collect();
         if !matching.is_empty() {
             return matching;
         }
-        let placeholders = self.tailnet.with_placeholders(self.policy.tag_owners.keys());
-        let new = placeholders.devices.iter().skip(self.tailnet.devices.len()).enumerate();
+        let placeholders = self.tailnet().with_placeholders(self.policy.tag_owners.keys());
+        let new = placeholders.devices.iter().skip(self.tailnet().devices.len()).enumerate();
         // Assign distinct IDs. Real node IDs count up from 1, so these cannot collide with them.
         let new = new.map(|(n, device)| Device { id: NodeId(u64::MAX - n as u64), ..device.clone() });
         // A disabled user cannot add a node.
@@ -191,10 +195,11 @@ impl Explainer<'_> {
             return Err(ExplainError::Question(reason));
         }
         let subject = |device: Option<&Device>, routed| Subject { ips: vec![ip], device: device.cloned(), routed };
-        let devices = || self.tailnet.devices.iter().filter(|device| self.has_access(device));
-        if let Some(device) = devices().find(|device| device.ips.contains(&ip)) {
-            return Ok(vec![subject(Some(device), false)]);
+        if let Some(node) = self.state.node_by_ip(ip).filter(|node| is_subject(self.state, node)) {
+            return Ok(vec![subject(Some(&self.device(node)), false)]);
         }
+        let all = self.routers();
+        let devices = || all.iter().filter(|device| self.has_access(device));
         let length = |device: &Device| {
             let matching = device.routes.iter().filter(|route| route.contains(&ip));
             matching.map(ipnet::IpNet::prefix_len).max()
@@ -213,7 +218,7 @@ impl Explainer<'_> {
 
     /// Returns the nodes of these endpoints and the routers for their addresses, with only the routes to those.
     pub fn devices_of(&self, endpoints: &[&[Subject]]) -> Result<Vec<Device>, OverBudget> {
-        self.devices_among(&self.tailnet.devices, endpoints)
+        self.devices_among(&self.routers(), endpoints)
     }
 
     /// Like [`Explainer::devices_of`], but looks for routers only among `known`.

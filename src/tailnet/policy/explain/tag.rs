@@ -40,7 +40,7 @@ pub(super) fn explain(explainer: &Explainer, tag: &str, user: &str) -> Result<Ta
     let parsed: Tag = tag.parse().map_err(|error| ExplainError::Question(format!("{tag:?}: {error}")))?;
     let user = find_user(explainer.state, user)?.ok_or_else(|| unknown_user(user))?;
     let owners = explainer.policy.tag_owners.get(&parsed);
-    let locations = RuleLocations::of(&explainer.text);
+    let locations = RuleLocations::of(&explainer.policy.layout);
     let path = ["tagOwners", tag];
     let names = locations.texts_at(&path).into_iter().zip(owners.into_iter().flatten());
     let ownership = Ownership::new(explainer, user.id);

@@ -44,8 +44,7 @@ pub fn trials_within(text: &str, state: &State, budget: &Budget) -> Result<Trial
     let state = &*quorumscale_state::policy_names::for_text(state, text);
     let policy = Policy::parse_submitted(text, state)?;
     let assertions = policy.assertions(&Tailnet::of(state, &policy), state, budget)?;
-    let text = &quorumscale_util::hujson::normalize(text);
-    let locations = RuleLocations::of(text);
+    let locations = RuleLocations::of(&policy.layout);
     let mut tests = Vec::new();
     for assertion in assertions {
         let (section, number) = assertion.test.entry();

@@ -30,6 +30,7 @@ pub(super) use ssh::DEFAULT_CHECK_PERIOD;
 use super::MAX_TEXT;
 use super::alias::Names;
 use super::hujson::Document;
+use super::layout::Layout;
 use super::{Policy, PolicyError, diagnostics};
 use expansion::{Expansion, MAX_SIZE};
 use fields::Fields;
@@ -85,7 +86,8 @@ impl Policy {
     pub(super) fn of_document(document: &Document) -> Self {
         let Some(root) = &document.root else { return Self::default() };
         let expansion = &mut Expansion::new(if document.is_stored { usize::MAX } else { MAX_SIZE });
-        sections(document, Fields::all(document, root), expansion).unwrap_or_default()
+        let policy = sections(document, Fields::all(document, root), expansion).unwrap_or_default();
+        Self { layout: Arc::new(Layout::of(document)), ..policy }
     }
 }
 

@@ -59,3 +59,52 @@ fn allowed_connections_note_what_the_target_refuses() {
         assert_eq!(ssh.notes.concat().contains("db does not run Tailscale SSH"), is_closed, "{ssh:?}");
     }
 }
+
+#[test]
+fn exit_node_serves_only_its_clients_and_public_addresses() {
+    let mut state = with_node(r#"{"Hostname": "gw", "RoutableIPs": ["0.0.0.0/0", "::/0"]}"#);
+    let routes = state.node(NodeId(6)).expect("node exists").hostinfo.routable_ips.iter().copied().collect();
+    run(&mut state, Command::SetApprovedRoutes { id: NodeId(6), routes });
+    for (granted, destination, refusal) in [
+        ("autogroup:internet", "8.8.8.8:80", None),
+        ("*", "8.8.8.8:80", None),
+        ("8.8.8.8", "8.8.8.8:80", Some("the rule matches, but the source cannot select gw as its exit node")),
+        ("*", "192.168.1.1:80", Some("the rule matches, but exit nodes do not forward to private addresses")),
+    ] {
+        let text = format!(r#"{{"grants": [{{"src": ["bob@"], "dst": ["{granted}"], "ip": ["80"]}}]}}"#);
+        let found = access(&text, &state, "bob@", destination);
+        assert_eq!(found.verdict == AccessVerdict::Allowed, refusal.is_none(), "{found:?}");
+        assert!(refusal.is_none_or(|why| found.near_misses[0].why.starts_with(why)), "{found:?}");
+        let listed = allowed_sources(&text, &state, destination, "", &Budget::of(&state)).expect("a valid query");
+        assert_eq!(listed.sources.len(), usize::from(refusal.is_none()), "{granted}");
+    }
+}
+
+#[test]
+fn rules_with_a_posture_that_neither_end_meets_are_near_misses() {
+    let text = document(
+        r#""postures": {"posture:p": ["node:os == 'plan9'"]},
+        "grants": [{"src": ["alice@"], "dst": ["tag:server"], "ip": ["22"], "srcPosture": ["posture:p"]}],
+        "ssh": [{"action": "accept", "src": ["alice@"], "dst": ["tag:server"], "users": ["ops"],
+            "srcPosture": ["posture:p"]}]"#,
+    );
+    let state = world();
+    for (source, port, why) in [
+        ("alice@", 22, "the rule matches, but"),
+        ("alice@", 23, "the rule is for another port or protocol, and"),
+        ("bob@", 22, "destination and port match, but the source does not"),
+        ("bob@", 23, "the destination matches, but the source does not"),
+    ] {
+        let found = access(&text, &state, source, &format!("tag:server:{port}"));
+        assert!(found.near_misses.first().is_some_and(|miss| miss.why.starts_with(why)), "{found:?}");
+    }
+    for (source, login, why) in [
+        ("alice@", "ops", "the rule matches, but"),
+        ("alice@", "root", "the rule is for other login names, and"),
+        ("bob@", "ops", "the destination matches, but the source does not"),
+    ] {
+        let question = Question::Ssh { source: source.into(), destination: format!("{login}@tag:server") };
+        let Ok(Explanation::Ssh(found)) = explain(&text, &state, &question) else { panic!("expected an explanation") };
+        assert!(found.near_misses.first().is_some_and(|miss| miss.why.starts_with(why)), "{found:?}");
+    }
+}

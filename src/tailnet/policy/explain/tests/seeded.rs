@@ -15,7 +15,7 @@ fn near_misses_match_every_rule_with_all_routes() {
         let random = &mut Seeded(seed);
         let (state, text) = (random.state(), random.policy().to_string());
         let budget = Budget::with_limits(usize::MAX, 1 << 30);
-        let explainer = Explainer::new(&text, &state, &budget).expect("a valid policy");
+        let explainer = Explainer::new(PolicyInput::from(&text), &state, &budget).expect("a valid policy");
         for _ in 0..6 {
             let [sources, destinations] = [(); 2].map(|()| {
                 let subjects = explainer.subjects(random.pick(&[&NODES, &ADDRESSES]), &mut Vec::new());
@@ -29,13 +29,85 @@ fn near_misses_match_every_rule_with_all_routes() {
 }
 
 #[test]
+fn ssh_near_misses_match_every_rule() {
+    for seed in 0..25 {
+        let random = &mut Seeded(seed);
+        let (state, text) = (random.state(), random.policy().to_string());
+        let budget = Budget::with_limits(usize::MAX, 1 << 30);
+        let explainer = Explainer::new(PolicyInput::from(&text), &state, &budget).expect("a valid policy");
+        for _ in 0..4 {
+            let names = [random.pick(&[&NODES[..3]]), random.pick(&[&NODES[3..]])];
+            let [from, to] = names.map(|name| explainer.subjects(name, &mut Vec::new()).expect(name).remove(0));
+            let [found, direct] = ssh::both_near_misses(&explainer, [&from, &to], random.pick(&[&["root", "a"]]));
+            assert_eq!(found, direct, "seed {seed}: {names:?}");
+        }
+    }
+}
+
+#[test]
+fn active_policy_gives_the_results_of_its_text() {
+    for seed in 0..20 {
+        let random = &mut Seeded(seed);
+        let (mut state, text) = (random.state(), format!("{:#}", random.policy()));
+        set(&mut state, &text);
+        let (view, budget) = (CompiledPolicies::default().in_force(&state), Budget::with_limits(usize::MAX, 1 << 30));
+        let inputs = [PolicyInput::new(&state, &view, None), PolicyInput::from(&text)];
+        assert!(inputs[0].compiled.is_some() && PolicyInput::new(&state, &view, Some("{}")).compiled.is_none());
+        for _ in 0..2 {
+            let [from, to] = [(); 2].map(|()| random.pick(&[&OWNERS, &NODES, &ADDRESSES[2..6]]));
+            let destination = format!("{}:{}", random.pick(&[&[to, to, "svc:a"]]), random.pick(&[&PORTS]));
+            let questions = [
+                Question::Access { source: from.into(), destination: destination.clone(), protocol: String::new() },
+                Question::Ssh { source: from.into(), destination: format!("root@{to}") },
+                Question::Route { prefix: random.pick(&[&["0.0.0.0/0", "10.1.0.0/16"]]).into(), node: "n1".into() },
+                Question::Service { service: "svc:a".into(), node: "n2".into() },
+            ];
+            let [active, parsed] = inputs.map(|input| {
+                let explained =
+                    questions.each_ref().map(|it| explain_within(input, &state, it, &budget).expect("valid"));
+                let previews = [from, destination.as_str()].map(|subject| {
+                    let found = preview(input, &state, &PreviewSubject::Named(subject.into()), &budget).expect(subject);
+                    (group_members(input, &state, &found, &budget).expect("no limit"), found)
+                });
+                (explained, previews, allowed_sources(input, &state, &destination, "", &budget).expect("no limit"))
+            });
+            assert_eq!(active, parsed, "seed {seed}: {from} -> {destination}");
+        }
+    }
+}
+
+#[test]
+fn allowed_exit_nodes_are_in_the_clients_map() {
+    let mut allowed = 0;
+    for seed in 0..40 {
+        let random = &mut Seeded(seed);
+        let (mut state, text) = (random.state(), random.policy().to_string());
+        set(&mut state, &text);
+        let view = CompiledPolicies::default().in_force(&state);
+        let node = |name: &str| state.find_node(name.trim_start_matches("behind ")).expect(name);
+        for pair in access(&text, &state, "autogroup:tagged", "8.8.9.9:80").pairs.iter().filter(|pair| pair.allowed) {
+            let (Some(client), exit) = (state.find_node(&pair.source.node), node(&pair.destination.node)) else {
+                continue;
+            };
+            if client.id != exit.id && client.wireguard.is_none() {
+                let exits = view.visibility(&state, client.id, exit).exits;
+                assert!(view.sees(client, exit) && !exits.is_empty(), "seed {seed}: {pair:?}");
+                allowed += 1;
+            }
+        }
+    }
+    assert!(allowed > 0);
+}
+
+#[test]
 fn exit_node_keeps_the_rules_for_its_other_subnets() {
     let hostinfo = r#"{"Hostname": "gw", "RoutableIPs": ["10.1.0.0/24", "0.0.0.0/0", "::/0"]}"#;
     let mut state = obstacles::with_node(hostinfo);
     let routes = state.node(NodeId(6)).expect("node exists").hostinfo.routable_ips.iter().copied().collect();
     run(&mut state, Command::SetApprovedRoutes { id: NodeId(6), routes });
-    let text = r#"{"grants": [{"src": ["bob@"], "dst": ["10.0.0.0/8"], "ip": ["80"]}]}"#;
-    assert_eq!(access(text, &state, "bob@", "10.2.0.1:80").rules.len(), 1);
+    let text = r#"{"grants": [{"src": ["bob@"], "dst": ["8.0.0.0/6"], "ip": ["80"]},
+        {"src": ["bob@"], "dst": ["autogroup:internet"], "ip": ["443"]}]}"#;
+    assert_eq!(access(text, &state, "bob@", "8.8.8.8:80").rules.len(), 1);
 }
 
 #[test]
@@ -68,7 +140,7 @@ fn route_lists_each_rule_in_the_routers_filter() {
 /// Returns the rules that allow a pair in a policy of their own, with all nodes and routes.
 fn direct_rules(explainer: &Explainer, from: &Subject, to: &Subject, port: u16) -> BTreeSet<String> {
     let ends = [from, to].into_iter().filter_map(|end| end.device.clone());
-    let routers = explainer.tailnet.devices.iter().filter(|device| !device.routes.is_empty()).cloned();
+    let routers = explainer.tailnet().devices.iter().filter(|device| !device.routes.is_empty()).cloned();
     let devices: Vec<Device> = ends.chain(routers).collect();
     let allowing = explainer.policy.rules.iter().flatten().filter(|rule| {
         let classes = explainer.with_rule((*rule).clone(), &devices).expect("no limit");
@@ -88,7 +160,7 @@ fn access_of_groups_matches_each_pair() {
         let random = &mut Seeded(seed);
         let (state, text) = (random.state(), random.policy().to_string());
         let budget = Budget::with_limits(usize::MAX, 1 << 30);
-        let explainer = &Explainer::new(&text, &state, &budget).expect("a valid policy");
+        let explainer = &Explainer::new(PolicyInput::from(&text), &state, &budget).expect("a valid policy");
         for _ in 0..3 {
             let names = [(); 2].map(|()| random.pick(&[&OWNERS, &ADDRESSES[2..]]));
             let [sources, destinations] = names.map(|name| explainer.subjects(name, &mut Vec::new()).expect(name));
@@ -117,7 +189,7 @@ fn ssh_of_groups_matches_each_pair() {
         let random = &mut Seeded(seed);
         let (state, text) = (random.state(), random.policy().to_string());
         let budget = Budget::with_limits(usize::MAX, 1 << 30);
-        let explainer = &Explainer::new(&text, &state, &budget).expect("a valid policy");
+        let explainer = &Explainer::new(PolicyInput::from(&text), &state, &budget).expect("a valid policy");
         let (names, login) = ([(); 2].map(|()| random.pick(&[&OWNERS[7..]])), random.pick(&[&["root", "a"]]));
         let query = |from: &str, to: &str| ssh::explain(explainer, from, &format!("{login}@{to}")).expect("no limit");
         let [sources, destinations] = names.map(|name| {

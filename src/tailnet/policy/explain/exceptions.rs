@@ -1,15 +1,20 @@
-//! Evaluates traffic to and from plain WireGuard peers, which packet filters do not fully control.
+//! Evaluates traffic that packet filters do not fully control.
 //!
-//! Only the receiver of a packet applies the policy, and a WireGuard peer has no packet filter. A client therefore
-//! reaches every port of a peer that it sees, and every address of the routes that it receives.
+//! Only the receiver of a packet applies the policy, and a plain WireGuard peer has no packet filter. A client
+//! therefore reaches every port of a peer that it sees, and every address of the routes that it receives.
+//!
+//! An exit node's filter accepts some packets that never pass through it: those of clients that cannot select it, and
+//! those for private addresses.
 
 use super::super::budget::OverBudget;
-use super::super::tailnet::{Device, Tailnet};
+use super::super::classes::Classes;
+use super::super::tailnet::Device;
 use super::super::view::PolicyView;
 use super::Explainer;
 use super::subject::Subject;
+use ipnet::IpNet;
 use quorumscale_state::{Node, NodeId};
-use std::cell::OnceCell;
+use std::net::IpAddr;
 
 /// The reason that the result for a pair does not follow from the destination's packet filter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -20,6 +25,10 @@ pub(super) enum Exception {
     Jailed(NodeId),
     /// Both ends are WireGuard peers, which have only the keys of clients.
     BetweenPeers,
+    /// The destination is behind an exit node that the source cannot select.
+    ExitNodeNotOffered(NodeId),
+    /// The destination is a private address that only an exit node's default route includes.
+    PrivateAddress,
 }
 
 impl Exception {
@@ -35,6 +44,13 @@ impl Exception {
                 format!("{} is a jailed WireGuard peer, so clients reject all its connections", name(peer))
             }
             Self::BetweenPeers => "plain WireGuard peers connect only to Tailscale clients, not to each other".into(),
+            Self::ExitNodeNotOffered(exit) => format!(
+                "the source cannot select {} as its exit node; that requires a rule for \"autogroup:internet\"",
+                name(exit)
+            ),
+            Self::PrivateAddress => {
+                "exit nodes do not forward to private addresses; advertise a subnet route that includes it".into()
+            }
         }
     }
 }
@@ -49,15 +65,32 @@ pub(super) fn unfiltered(peer: &str) -> String {
 /// Finds the exceptions among some nodes.
 pub(super) struct Exceptions<'e> {
     explainer: &'e Explainer<'e>,
-    devices: &'e [Device],
-    /// Most queries don't involve a WireGuard peer, and never need this.
-    view: OnceCell<PolicyView>,
+    view: PolicyView,
 }
 
 impl<'e> Exceptions<'e> {
-    /// The caller must already have applied the policy to `devices` within the budget, which bounds doing so again.
-    pub fn new(explainer: &'e Explainer<'e>, devices: &'e [Device]) -> Self {
-        Self { explainer, devices, view: OnceCell::new() }
+    pub fn new(explainer: &'e Explainer<'e>, classes: &Classes) -> Self {
+        Self { explainer, view: PolicyView::of(explainer.policy.clone(), classes.clone()) }
+    }
+
+    /// Returns why packets that an exit node's filter accepts don't arrive, if the destination is behind one.
+    pub fn at_exit_node(&self, source: &Subject, destination: &Subject) -> Result<Option<Exception>, OverBudget> {
+        let (Some(from), Some(to)) = (&source.device, &destination.device) else { return Ok(None) };
+        let is_default_route = destination.routed && !destination.ips.iter().any(|ip| to.routes.overlap((*ip).into()));
+        if !is_default_route || self.explainer.wireguard_peer(destination).is_some() {
+            return Ok(None);
+        }
+        if destination.ips.iter().all(|ip| matches!(ip, IpAddr::V4(ip) if ip.is_private() || ip.is_link_local())) {
+            return Ok(Some(Exception::PrivateAddress));
+        }
+        // Only other Tailscale clients select an exit node.
+        if source.routed || from.id == to.id || self.explainer.wireguard_peer(source).is_some() {
+            return Ok(None);
+        }
+        self.explainer.budget.spend(20 + self.view.classes.traits_of(to.id).map_or(0, |it| 4 * it.rules.len()))?;
+        let (exits, _) = self.view.visible_routes(from.id, to.id, &[IpNet::default()], &|_, _| true);
+        let is_offered = !exits.is_empty() && self.view.reach_each_other(from.id, to.id);
+        Ok((!is_offered).then_some(Exception::ExitNodeNotOffered(to.id)))
     }
 
     pub fn between(&self, source: &Subject, destination: &Subject) -> Result<Option<Exception>, OverBudget> {
@@ -83,11 +116,7 @@ impl<'e> Exceptions<'e> {
 
     /// Returns true if the client's netmap leads to the destination through the peer.
     fn can_send(&self, client: &Device, peer: &Node, destination: &Subject) -> Result<bool, OverBudget> {
-        let Explainer { policy, state, tailnet, budget, .. } = self.explainer;
-        let view = self.view.get_or_init(|| {
-            let (users, devices) = (tailnet.users.clone(), self.devices.to_vec());
-            PolicyView::new(policy.clone(), Tailnet { users, devices, services: Vec::new() })
-        });
+        let (Explainer { policy, state, budget, .. }, view) = (self.explainer, &self.view);
         let sees = view.reach_each_other(client.id, peer.id);
         if !sees || !destination.routed {
             return Ok(sees);
