@@ -20,8 +20,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 /// The size of the write-ahead log in bytes at which RocksDB flushes the column families that still
-/// need old parts of it. Families that are rarely written would otherwise keep it forever.
-const WAL_LIMIT: u64 = 128 << 20;
+/// need old parts of it. Families that are rarely written would otherwise keep it forever, and each start reads all of it.
+const WAL_LIMIT: u64 = 32 << 20;
 
 /// The size of a memtable in bytes. Each of the four families has at most two. They hold some
 /// seconds of the log under the highest load; larger ones would only use more memory.
