@@ -114,11 +114,6 @@ impl Client {
         self
     }
 
-    /// Returns true if requests use the admin socket, which has no request limits.
-    pub(super) fn is_local(&self) -> bool {
-        matches!(self.target, Target::Socket(_))
-    }
-
     /// Returns an error if the response, which contains a secret, would be sent unencrypted.
     pub(super) fn must_be_private(&self) -> Result<(), Error> {
         match &self.target {

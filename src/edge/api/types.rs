@@ -37,7 +37,7 @@ pub use crate::funnel::types::{
 };
 pub use crate::inbox::types::{Inbox, InboxItem, InboxKind};
 pub use crate::keys::search::{AuthKeyDetails, AuthKeyList};
-pub use crate::nodes::client_update::{ClientUpdate, ClientUpdateStatus};
+pub use crate::nodes::client_update::{ClientUpdate, ClientUpdateStatus, ClientUpdates, MAX_CHECKED_NODES};
 pub use crate::nodes::machines::types::{
     Machine, MachineDetails, MachineList, MachineProperty, MachineSort, MachineStatus,
 };

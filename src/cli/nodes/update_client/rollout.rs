@@ -8,21 +8,22 @@ use futures::stream::{self, FuturesUnordered};
 use futures::{StreamExt, TryStreamExt};
 use http::StatusCode;
 use quorumscale_api::route::V1;
-use quorumscale_api::types::{ClientUpdate, ClientUpdateStatus};
+use quorumscale_api::types::{ClientUpdate, ClientUpdateStatus, ClientUpdates, MAX_CHECKED_NODES};
 use quorumscale_config::duration;
-use quorumscale_state::{NodeId, TailnetId};
+use quorumscale_state::NodeId;
 use quorumscale_tailcfg::one_line;
 use serde_json::{Value, json};
 use std::time::Duration;
+use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
 /// Timeouts that exceed the time that the server waits for a node.
 const CHECK_TIMEOUT: Duration = Duration::from_secs(10);
 const START_TIMEOUT: Duration = Duration::from_secs(20);
-/// The check of an unresponsive node takes three seconds. The API runs 256 requests of one caller at a time.
-const CONCURRENT_CHECKS: usize = 250;
+/// The API runs four expensive requests of one caller at a time.
+const CONCURRENT_CHECKS: usize = 3;
 /// All admins of a hosted tailnet share 16 requests over the network, and more would wait in a queue and time out.
-const CONCURRENT_HOSTED_CHECKS: usize = 12;
+const CONCURRENT_REQUESTS: usize = 12;
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// How long a client must be idle on its old version before its update counts as finished. On Windows, the installer
 /// keeps running after the client has stopped reporting an update.
@@ -41,6 +42,8 @@ pub(super) struct Pace {
 pub(super) struct Rollout {
     checks: Client,
     starts: Client,
+    /// Limits the requests about single nodes.
+    requests: Semaphore,
     pace: Pace,
     interrupt_ssh: bool,
 }
@@ -48,42 +51,43 @@ pub(super) struct Rollout {
 impl Rollout {
     pub fn new(context: &Context<'_>, pace: Pace, interrupt_ssh: bool) -> Result<Self, Error> {
         let checks = context.client()?.with_min_timeout(CHECK_TIMEOUT);
-        Ok(Self { checks, starts: context.client()?.with_min_timeout(START_TIMEOUT), pace, interrupt_ssh })
+        let starts = context.client()?.with_min_timeout(START_TIMEOUT);
+        Ok(Self { checks, starts, requests: Semaphore::new(CONCURRENT_REQUESTS), pace, interrupt_ssh })
     }
 
     /// Starts one node's update.
     pub async fn start(&self, id: NodeId) -> Result<(), Error> {
+        let _permit = self.requests.acquire().await;
         let body = json!({ "force": self.interrupt_ssh });
         self.starts.send::<Value>("updating the client", V1::updateNodeClient.at([&id]), &body).await.map(drop)
     }
 
     async fn status(&self, id: NodeId) -> Result<ClientUpdate, Error> {
+        let _permit = self.requests.acquire().await;
         self.checks.call("checking the client", V1::getNodeClientUpdate.at([&id])).await
     }
 
     /// Marks the nodes that cannot be updated as skipped.
     pub async fn check(&self, report: &mut Report) -> Result<(), Error> {
-        let is_hosted = report.nodes.iter().any(|node| !TailnetId::of_node(node.id).is_default());
-        let limit = if is_hosted && !self.checks.is_local() { CONCURRENT_HOSTED_CHECKS } else { CONCURRENT_CHECKS };
-        let checks = report.nodes.iter_mut().map(|node| self.check_node(node));
-        stream::iter(checks).buffer_unordered(limit).try_collect().await
+        let checks = report.nodes.chunks_mut(MAX_CHECKED_NODES).map(|nodes| self.check_nodes(nodes));
+        stream::iter(checks).buffer_unordered(CONCURRENT_CHECKS).try_collect().await
     }
 
-    async fn check_node(&self, node: &mut NodeReport) -> Result<(), Error> {
-        match self.status(node.id).await {
-            Ok(ClientUpdate {
-                status: ClientUpdateStatus::Ready | ClientUpdateStatus::Updating,
-                client_version,
-                ..
-            }) => {
-                (node.previous_version, node.version) = (client_version.clone(), client_version);
+    async fn check_nodes(&self, nodes: &mut [NodeReport]) -> Result<(), Error> {
+        let ids: Vec<String> = nodes.iter().map(|node| node.id.to_string()).collect();
+        let body = json!({ "nodeIds": ids });
+        let mut checked: ClientUpdates =
+            self.checks.send("checking the clients", V1::checkClientUpdates, &body).await?;
+        for (node, id) in nodes.iter_mut().zip(&ids) {
+            match checked.nodes.remove(id) {
+                Some(ClientUpdate {
+                    status: ClientUpdateStatus::Ready | ClientUpdateStatus::Updating,
+                    client_version,
+                    ..
+                }) => (node.previous_version, node.version) = (client_version.clone(), client_version),
+                Some(update) => (node.result, node.detail) = (Outcome::Skipped, update.message),
+                None => (node.result, node.detail) = (Outcome::Skipped, "the node was deleted".into()),
             }
-            Ok(update) => (node.result, node.detail) = (Outcome::Skipped, update.message),
-            // The node was deleted after it was selected.
-            Err(Error::Api(response)) if response.status == StatusCode::NOT_FOUND => {
-                (node.result, node.detail) = (Outcome::Skipped, response.to_string());
-            }
-            Err(error) => return Err(error),
         }
         Ok(())
     }

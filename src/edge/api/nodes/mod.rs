@@ -63,6 +63,18 @@ pub fn operations() -> Vec<Operation> {
         )
         .needs(Permission::ReadNodes),
         operation!(
+            V1::checkClientUpdates,
+            post,
+            "/client_updates/check",
+            "Checks whether the clients of several nodes can be updated",
+            client_update::check_many,
+        )
+        .changes_nothing()
+        .description("Asks all of the nodes at once, and waits up to three seconds for them. This changes nothing.")
+        .errors(&[400])
+        .expensive()
+        .needs(Permission::ReadNodes),
+        operation!(
             V1::updateNodeClient,
             post,
             "/node/{nodeId}/client_update",

@@ -65,7 +65,7 @@ async fn auditor_key_reads_everything_but_secrets() {
         let is_query = ["signOut", "checkPolicy", "testPolicy", "previewImpact", "planTailnetFile"].contains(&id)
             || path.starts_with("/policy/explain")
             || path.starts_with("/account")
-            || ["/policy/compare", "/diagnose"].contains(&path);
+            || ["/policy/compare", "/diagnose", "/client_updates/check"].contains(&path);
         let path = example(path);
         let response = network.call(&network.read_only, method.as_str(), &path, Value::Null).await;
         if is_query || (method == Method::GET && !SECRETS.contains(&id)) {

@@ -184,3 +184,27 @@ async fn update_needs_a_quorum() {
     assert_eq!(world.error("POST", UPDATE, Value::Null).await.0, 503);
     assert!(!requests.lock().unwrap().contains(&C2nRequest::StartUpdate { force: false }));
 }
+
+#[tokio::test]
+async fn one_request_asks_all_nodes_at_once() {
+    const PATH: &str = "/client_updates/check";
+    let world = World::new();
+    let alice = world.user("alice").await;
+    for name in ["a", "b", "c"] {
+        world.come_online(world.join(name, Owner::User(alice)).await, &[]).await;
+    }
+    let all_asked = Arc::new(tokio::sync::Barrier::new(3));
+    world.cluster.set_c2n_handler(move |node, _, time_limit| {
+        let all_asked = all_asked.clone();
+        Box::pin(async move {
+            tokio::time::timeout(time_limit, all_asked.wait()).await.map_err(|_| C2nError::TimedOut(time_limit))?;
+            Ok(json!({"Enabled": node != NodeId(2), "Supported": true, "Started": false}).to_string().into())
+        })
+    });
+    let checked = world.ok("POST", PATH, json!({"nodeIds": ["3", "1", "2", "2", "9"]})).await;
+    let statuses = ["1", "2", "3", "9"].map(|id| checked["nodes"][id]["status"].as_str());
+    assert_eq!(statuses, [Some("ready"), Some("disabled"), Some("ready"), None]);
+
+    let (status, error) = world.error("POST", PATH, json!({"nodeIds": vec!["1"; 251]})).await;
+    assert!((400..500).contains(&status) && error.contains("250"), "{status} {error}");
+}

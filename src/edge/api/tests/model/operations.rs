@@ -19,7 +19,7 @@ const V1: &Rules = &[
         getNodeHealth deleteNode expireNode renameNode authRegister getAuthStatus getNodeClientUpdate resetNodeName \
         listPendingAuth listInbox getLoginServer isLockEnabled diagnose getNodeConnectivity"),
     (Auditor, "", "listFunnelDomains \
-        listAbsentNodes \
+        listAbsentNodes checkClientUpdates \
         getAppStatus listAppVisits listApps getApp listAppUsers listUserApps listAppTokens \
         listGroups \
         getHttps \
