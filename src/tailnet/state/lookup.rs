@@ -58,21 +58,23 @@ impl UserReference {
         }
     }
 
-    /// Returns true if the reference cannot be a name.
-    pub fn is_id(&self) -> bool {
-        self.id.is_some() && self.label.is_none()
+    pub fn matches(&self, user: &User) -> bool {
+        let is_name = |label: &str| {
+            let name = typed::visible(&user.name);
+            name == label || label.contains('@') && name.eq_ignore_ascii_case(label)
+        };
+        self.matches_apart_from_name(user) || self.labels().any(is_name)
     }
 
-    pub fn matches(&self, user: &User) -> bool {
-        let has_label = |label: &str| {
-            let name = typed::visible(&user.name);
-            name == label
-                || label.contains('@') && name.eq_ignore_ascii_case(label)
-                || typed::clean(&user.email).eq_ignore_ascii_case(label)
-                || user.provider_id == label
-        };
-        self.id == Some(user.id.0)
-            || [&self.label, &self.address].into_iter().flatten().any(|label| has_label(label.as_str()))
+    /// Returns true if the reference is the user's ID, email address or identity at their provider.
+    pub fn matches_apart_from_name(&self, user: &User) -> bool {
+        let is_theirs =
+            |label: &str| typed::clean(&user.email).eq_ignore_ascii_case(label) || user.provider_id == label;
+        self.id == Some(user.id.0) || self.labels().any(is_theirs)
+    }
+
+    fn labels(&self) -> impl Iterator<Item = &str> {
+        [&self.label, &self.address].into_iter().flatten().map(String::as_str)
     }
 }
 

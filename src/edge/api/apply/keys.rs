@@ -14,7 +14,6 @@ use quorumscale_operations::secret::NewKey;
 use quorumscale_state::lookup::{UserLookupError, UserReference};
 use quorumscale_state::managed::{self, Kind};
 use quorumscale_state::{ApiKey, Credential, Owner, PreAuthKey, State as View, Tag, Time, User, UserId};
-use quorumscale_util::typed;
 use serde_json::{Value, json};
 use serde_saphyr::Spanned;
 use std::collections::BTreeSet;
@@ -159,18 +158,18 @@ fn auth_key(planner: &mut Planner<'_>, entry: &document::AuthKey, id: Option<&st
     Ok(())
 }
 
-/// Returns the user of an auth key. People choose their own names at an identity provider, so only their address counts.
-fn find_user(view: &View, name: &str, current: Option<&Owner>) -> Checked<UserId> {
+/// Returns the user of an auth key. People choose their own names at an identity provider, so such a name doesn't count.
+fn find_user(view: &View, text: &str, current: Option<&Owner>) -> Checked<UserId> {
+    let reference = UserReference::parse(text);
     let current = if let Some(Owner::User(id)) = current { view.user(*id) } else { None };
-    if let Some(user) = current.filter(|user| user.name == name) {
+    if let Some(user) = current.filter(|user| reference.matches(user)) {
         return Ok(user.id);
     }
-    let has_address = |user: &User| user.email.eq_ignore_ascii_case(&typed::clean(name));
-    let is_id = UserReference::parse(name).is_id();
-    match view.find_user_among(name, &|user| user.provider_id.is_empty() || has_address(user) || is_id) {
+    let is_certain = |user: &User| user.provider_id.is_empty() || reference.matches_apart_from_name(user);
+    match view.find_user_among(text, &is_certain) {
         Ok(user) => Ok(user.id),
         Err(UserLookupError::Unknown(_)) => {
-            Err(format!("no local user is named {name:?}: add them to users, or use an email address").into())
+            Err(format!("no local user is named {text:?}: add them to users, or use an email address or an ID").into())
         }
         Err(error) => Err(error.to_string().into()),
     }

@@ -5,6 +5,7 @@ use super::planner::{Checked, DUPLICATE, Planner, differences};
 use super::types::{ApplyAction, ApplyRequest, ApplyStep};
 use crate::route::V1;
 use quorumscale_admin::auth::Permission::{Administer, ManageUsers};
+use quorumscale_state::lookup::UserReference;
 use quorumscale_state::managed::{self, Kind};
 use quorumscale_state::people::{PeopleEdit, is_guest, person};
 use quorumscale_state::revision::Resource;
@@ -211,7 +212,7 @@ pub(super) fn remove(planner: &mut Planner<'_>, ids: &[UserId], auth_keys: &[Spa
             check_not_caller(planner, id)?;
             if let Some(key) = auth_keys
                 .iter()
-                .find(|key| key.value.user.as_ref().is_some_and(|it| [&user.name, &user.email].contains(&it)))
+                .find(|key| key.value.user.as_ref().is_some_and(|it| UserReference::parse(it).matches(user)))
             {
                 return Err(format!(
                     "they have left the file, but the auth key on line {} is theirs: remove it too",
