@@ -81,29 +81,33 @@ impl DataFile {
     }
 }
 
-const VALID: &str = "Configuration is valid\n";
+const VALID: &str = "Configuration is valid";
+
+fn show_valid(context: &mut Context<'_>, text: &str) -> Result<(), Error> {
+    context.show(text, &serde_json::json!({ "valid": true }))
+}
 
 pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), Error> {
     match group.command {
         Command::Config(configuration) => {
             let strictness = configuration.apply_to(context);
             strictness.check(load(context)?.1)?;
-            context.terminal.print(VALID)
+            show_valid(context, VALID)
         }
         Command::All(configuration) => {
             let strictness = configuration.apply_to(context);
             configtest(context, &strictness).await?;
-            context.terminal.print(VALID)
+            show_valid(context, VALID)
         }
         Command::DerpMap(args) => {
             let text = quorumscale_util::text_file::read(&args.file).map_err(|error| args.error(error))?;
             quorumscale_derp::check_map(&text).map_err(|error| args.error(error))?;
-            context.terminal.print("DERP map is valid\n")
+            show_valid(context, "DERP map is valid")
         }
         Command::ExtraRecords(args) => {
             match quorumscale_dns::RecordsFile::read(&args.file).await.map_err(|error| args.error(error))?.warning() {
                 Some(warning) => Err(args.error(warning)),
-                None => context.terminal.print("Extra records are valid\n"),
+                None => show_valid(context, "Extra records are valid"),
             }
         }
         Command::Policy(args) => {
@@ -113,7 +117,7 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
             // The policy may name users that do not exist yet.
             let policy = Policy::check_first(&text, &State::default()).map_err(invalid)?;
             policy::warn(context, policy.warnings());
-            context.terminal.print("Policy is valid\n")?;
+            show_valid(context, "Policy is valid")?;
             if policy.has_tests() {
                 context.eprintln("The policy's tests were not run. Use \"policy check\" to run them on a server.");
             }
@@ -149,9 +153,15 @@ pub(super) fn failed(reason: &str) -> Error {
     Error::message(format!("configuration error: {reason}"))
 }
 
+/// Runs `configtest`, which prints no text if it succeeds, as in Headscale.
+pub(super) async fn run_configtest(context: &mut Context<'_>, strictness: &Strictness) -> Result<(), Error> {
+    configtest(context, strictness).await?;
+    if context.format == super::output::Format::Human { Ok(()) } else { show_valid(context, VALID) }
+}
+
 /// Checks the configuration and the files it references, as the server does at startup. Warnings cause a failure only
 /// with `--strict`.
-pub(super) async fn configtest(context: &mut Context<'_>, strictness: &Strictness) -> Result<(), Error> {
+async fn configtest(context: &mut Context<'_>, strictness: &Strictness) -> Result<(), Error> {
     let (config, warnings) = load(context)?;
     let files = quorumscale_server::check_files(&config).await;
     for warning in &files.warnings {

@@ -46,6 +46,10 @@ impl Context<'_> {
             cli.address.clone_from(server);
         }
         if let Some(key) = &self.globals.api_key {
+            // The socket would ignore the key, and run the command with all permissions.
+            if cli.address.is_empty() {
+                return Err(Error::message("--api-key needs the server's URL: add --server, or set cli.address"));
+            }
             cli.api_key.clone_from(key);
         }
         cli.api_key = quorumscale_util::typed::key(&cli.api_key);

@@ -3,7 +3,7 @@
 use super::context::Context;
 use super::error::Error;
 use super::terminal::Terminal;
-use super::{CATALOG, Cli, Serve, dispatch, hints, output, parse};
+use super::{CATALOG, Cli, Serve, applicability, dispatch, hints, output, parse};
 use quorumscale_config::Environment;
 use quorumscale_util::Built;
 use std::ffi::OsString;
@@ -29,7 +29,7 @@ pub(super) fn execute(args: Vec<OsString>, terminal: &mut Terminal, environment:
     let result = match parse::parse::<Cli>(&CATALOG, &program, args) {
         Err(error) => Err(error),
         Ok(parse::Parsed::Help(text)) => terminal.print(&text),
-        Ok(parse::Parsed::Command { cli, ignored }) => {
+        Ok(parse::Parsed::Command { cli, path, ignored }) => {
             let globals = cli.globals.clone();
             format = globals.output.unwrap_or(output::Format::Human);
             tailnet = globals.tailnet.clone().filter(|_| format == output::Format::Human);
@@ -38,7 +38,7 @@ pub(super) fn execute(args: Vec<OsString>, terminal: &mut Terminal, environment:
             for argument in ignored {
                 context.warn(&format!("the argument {argument:?} has no effect"));
             }
-            dispatch(*cli, &mut context, serve)
+            applicability::check(&path, &context.globals).and_then(|()| dispatch(*cli, &mut context, serve))
         }
     };
     match result {

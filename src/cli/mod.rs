@@ -8,7 +8,7 @@
 //!
 //! | File | Contents |
 //! |---|---|
-//! | `invocation.rs`, `args.rs`, `parse.rs`, `help.rs`, `catalog.rs`, `suggest.rs` | the command line, and help and errors in cobra's format |
+//! | `invocation.rs`, `args.rs`, `applicability.rs`, `parse.rs`, `help.rs`, `catalog.rs`, `suggest.rs` | the command line, and help and errors in cobra's format |
 //! | `context.rs`, `output.rs`, `legacy_json.rs`, `table.rs`, `yaml.rs`, `terminal.rs` | the output of commands |
 //! | `identifier.rs`, `nodes/lookup.rs`, `users/lookup.rs` | selecting a node or a user by ID or name |
 //! | `setup.rs`, `join.rs`, `machine/` | setting up a replica on this machine |
@@ -18,6 +18,7 @@
 mod access;
 mod addresses;
 mod apikeys;
+mod applicability;
 mod apply;
 mod approvals;
 mod apps;
@@ -260,14 +261,13 @@ enum Command {
 }
 
 impl Command {
-    /// Returns true if `--tailnet` has an effect.
+    /// Returns true if `--tailnet` has an effect on a command that uses a server.
     fn is_per_tailnet(&self) -> bool {
         use Command::*;
         match self {
             Cluster(group) => group.is_status(),
             Debug(group) => group.uses_the_api(),
-            Setup(_) | Join(_) | Backup(_) | Serve(_) | Configtest(_) | Check(_) | Generate(_) | Recorder(_)
-            | Tailnets(_) => false,
+            Backup(_) | Tailnets(_) => false,
             _ => true,
         }
     }
@@ -329,13 +329,13 @@ const EXAMPLES: &[&[&str]] = &[
 
 fn dispatch(cli: Cli, context: &mut Context<'_>, serve: Serve) -> Result<(), Error> {
     if context.globals.tailnet.is_some() && !cli.command.is_per_tailnet() {
-        return Err(Error::message("this command does not apply to a single tailnet: remove --tailnet"));
+        return Err(applicability::not_per_tailnet());
     }
     match cli.command {
         Command::Serve(args) => server::serve(context, &args, serve),
         Command::Setup(args) => runtime()?.block_on(setup::run(context, &args)),
         Command::Join(args) => runtime()?.block_on(join::run(context, &args)),
-        Command::Configtest(strictness) => runtime()?.block_on(check::configtest(context, &strictness)),
+        Command::Configtest(strictness) => runtime()?.block_on(check::run_configtest(context, &strictness)),
         Command::Check(group) => runtime()?.block_on(check::run(context, group)),
         Command::Recorder(args) => recorder::run(context, args),
         Command::Version => server::version(context),

@@ -17,6 +17,8 @@ pub(super) enum Parsed<T> {
     Help(String),
     Command {
         cli: Box<T>,
+        /// The command's full name, such as `users create`.
+        path: String,
         /// Arguments that the command does not use. Headscale ignores them, too.
         ignored: Vec<String>,
     },
@@ -69,7 +71,7 @@ pub(super) fn parse<T: FromArgMatches>(
     let ignored = ignored(&matches);
     check_ignored(&path, &ignored, has_operands)?;
     let cli = T::from_arg_matches(&matches).map_err(|error| Error::message(first_line(&error)))?;
-    Ok(Parsed::Command { cli: Box::new(cli), ignored })
+    Ok(Parsed::Command { cli: Box::new(cli), path: path.join(" "), ignored })
 }
 
 /// Reorders the arguments so that command names precede flags. Cobra accepts them in any order, as in

@@ -136,18 +136,19 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
             let body = args.body(context)?;
             let accepted: Accepted = context.client()?.send("setting policy", V1::setPolicy, &body).await?;
             warn(context, &accepted.warnings);
-            context.terminal.print("Policy updated.\n")
+            context.show("Policy updated.", &serde_json::json!({ "updated": true }))
         }
         Command::Check(args) => {
             let body = args.file.body(context)?;
             let accepted: Accepted = context.client()?.send("checking policy", V1::checkPolicy, &body).await?;
             warn(context, &accepted.warnings);
-            context.terminal.print("Policy is valid\n")?;
-            if args.access {
-                let comparison = context.client()?.send("comparing policies", V1::comparePolicy, &body).await?;
-                context.terminal.print(&access_changes(&comparison))?;
+            if !args.access {
+                return context.show("Policy is valid", &serde_json::json!({ "valid": true }));
             }
-            Ok(())
+            let comparison: PolicyComparison =
+                context.client()?.send("comparing policies", V1::comparePolicy, &body).await?;
+            let text = format!("Policy is valid\n{}", access_changes(&comparison).trim_end());
+            context.show(text, &serde_json::json!({ "valid": true, "access": comparison }))
         }
         Command::Test(args) => explain::test(context, args).await,
         Command::Explain(args) => explain::explain(context, args).await,

@@ -71,18 +71,24 @@ impl StorageArgs {
     }
 }
 
+impl RecorderArgs {
+    fn limits(&self) -> Limits {
+        Limits {
+            sessions: self.max_sessions.into(),
+            sessions_per_node: self.max_sessions_per_node.into(),
+            recording_bytes: u64::from(self.max_recording_mib) << 20,
+            free_bytes: u64::from(self.min_free_mib) << 20,
+        }
+    }
+}
+
 pub(super) fn run(context: &mut Context<'_>, args: RecorderArgs) -> Result<(), Error> {
     let options = Options {
         directory: args.storage.directory(),
         bucket: args.storage.bucket(context)?,
+        limits: args.limits(),
         socket: args.socket,
         listen: args.listen.map_or(Listen::Tailnet(RECORDER_PORT), Listen::Address),
-        limits: Limits {
-            sessions: args.max_sessions.into(),
-            sessions_per_node: args.max_sessions_per_node.into(),
-            recording_bytes: u64::from(args.max_recording_mib) << 20,
-            free_bytes: u64::from(args.min_free_mib) << 20,
-        },
     };
     if let Some(port) = args.listen.map(|address| address.port()).filter(|port| *port != RECORDER_PORT) {
         context.warn(&format!("nodes always connect to port {RECORDER_PORT}: forward it to port {port}"));
@@ -112,4 +118,19 @@ fn stop_on_signal() -> io::Result<CancellationToken> {
         });
     }
     Ok(stop)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use clap::{Command, FromArgMatches};
+
+    #[test]
+    fn flags_set_the_limits() {
+        let line = "recorder --max-sessions 1 --max-sessions-per-node 2 --max-recording-mib 3 --min-free-mib 4";
+        let matches = RecorderArgs::augment_args(Command::new("recorder")).get_matches_from(line.split(' '));
+        let limits = RecorderArgs::from_arg_matches(&matches).unwrap().limits();
+        assert_eq!((limits.sessions, limits.sessions_per_node), (1, 2));
+        assert_eq!((limits.recording_bytes, limits.free_bytes), (3 << 20, 4 << 20));
+    }
 }

@@ -38,7 +38,7 @@ pub(super) async fn run(context: &mut Context<'_>, args: Bundle) -> Result<(), E
     let default = || format!("quorumscale-debug-{}.json", jiff::Timestamp::now().strftime("%Y%m%dT%H%M%SZ")).into();
     let file = args.file.unwrap_or_else(default);
     if file.as_os_str() == "-" {
-        return context.terminal.print(&text);
+        return context.show(text.trim_end(), &bundle);
     }
     save(&file, &text, context.globals.force)?;
     let summary = format!(

@@ -2,6 +2,7 @@
 
 use super::super::context::Context;
 use super::super::error::Error;
+use super::super::output::Format;
 use super::paths::ReplicaPaths;
 use super::welcome::welcome;
 use std::fs;
@@ -65,6 +66,12 @@ fn exec_server(context: &mut Context<'_>, paths: &ReplicaPaths) -> Error {
     };
     let mut server = Command::new(program);
     server.arg0(&context.program).arg("serve").arg("-c").arg(&paths.config).arg("--welcome");
+    server.args(match context.format {
+        Format::Human => None,
+        Format::Json => Some("--output=json"),
+        Format::JsonLine => Some("--output=json-line"),
+        Format::Yaml => Some("--output=yaml"),
+    });
     if let Some((user, group)) = paths.server_user() {
         let directory = paths.unix_socket.parent().unwrap_or(Path::new("/"));
         let created = fs::DirBuilder::new().recursive(true).mode(0o750).create(directory);

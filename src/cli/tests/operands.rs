@@ -19,7 +19,7 @@ fn leaves<'a>(command: &'a Command, path: &[&'a str]) -> Vec<(Vec<&'a str>, &'a 
 /// Returns the command that a line is parsed into.
 fn parsed(line: &str) -> String {
     match parse::parse::<Cli>(&CATALOG, "headscale", call(line).args.into_iter().map(Into::into).collect()) {
-        Ok(Parsed::Command { cli, ignored }) if ignored.is_empty() => format!("{cli:?}"),
+        Ok(Parsed::Command { cli, ignored, .. }) if ignored.is_empty() => format!("{cli:?}"),
         Ok(_) => panic!("{line}: an argument is unused"),
         Err(error) => panic!("{line}: {error}"),
     }
