@@ -58,6 +58,11 @@ impl UserReference {
         }
     }
 
+    /// Returns true if the reference cannot be a name.
+    pub fn is_id(&self) -> bool {
+        self.id.is_some() && self.label.is_none()
+    }
+
     pub fn matches(&self, user: &User) -> bool {
         let is_name = |label: &str| {
             let name = typed::visible(&user.name);

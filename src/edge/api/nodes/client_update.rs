@@ -10,12 +10,13 @@ use crate::rest::shared::StartUpdate;
 use crate::{Options, types};
 use axum::extract::{Path, State};
 use futures::future::join_all;
+use quorumscale_admin::auth::Principal;
 use quorumscale_admin::client_update::{ErrorStyle, MAX_VERSION, UpdateError, Updater, check, start};
 use quorumscale_admin::error::OperationError;
 use quorumscale_admin::formats;
 use quorumscale_admin::nodes::health::safe_text;
 use quorumscale_cluster::{Cluster, WriteContext};
-use quorumscale_state::{Node, NodeId};
+use quorumscale_state::{Node, NodeId, Owner};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -37,7 +38,7 @@ pub(crate) struct CheckClientUpdates {
 /// Whether the clients of several nodes can be updated.
 #[derive(Debug, JsonSchema, Serialize, Deserialize)]
 pub struct ClientUpdates {
-    /// The results by node ID. A node that does not exist is omitted.
+    /// The results by node ID. A node that does not exist, or that the caller may not see, is omitted.
     pub nodes: BTreeMap<String, ClientUpdate>,
 }
 
@@ -75,6 +76,7 @@ pub(crate) async fn show(
 
 pub(crate) async fn check_many(
     State(options): State<Arc<Options>>,
+    principal: Principal,
     ReadState(view): ReadState,
     Body(request): Body<CheckClientUpdates>,
 ) -> Result<Json<ClientUpdates>, OperationError> {
@@ -85,7 +87,8 @@ pub(crate) async fn check_many(
         )));
     }
     let ids = request.node_ids.iter().map(|id| node_id(id)).collect::<Result<BTreeSet<NodeId>, _>>()?;
-    let nodes: Vec<_> = ids.into_iter().filter_map(|id| view.node(id)).collect();
+    let mut nodes: Vec<_> = ids.into_iter().filter_map(|id| view.node(id)).collect();
+    nodes.retain(|node| principal.member().is_none_or(|member| node.owner == Owner::User(member)));
     let checks: Vec<_> = nodes.iter().map(|node| status_of(&options.cluster, node)).collect();
     let results = join_all(checks).await;
     Ok(Json(ClientUpdates { nodes: nodes.iter().map(|node| node.id.to_string()).zip(results).collect() }))

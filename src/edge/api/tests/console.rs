@@ -20,6 +20,7 @@ const OPEN: [&str; 43] = [
     "addSignInMethod",
     "approveOwnLogin",
     "authRegister",
+    "checkClientUpdates",
     "countNodes",
     "createPreAuthKey",
     "deleteNode",

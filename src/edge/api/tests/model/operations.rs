@@ -17,9 +17,9 @@ const V1: &Rules = &[
         getConsoleSession signOut listUsers listPreAuthKeys searchPreAuthKeys createPreAuthKey \
         expirePreAuthKey listNodes getNode searchNodes countNodes getNodeDetails getNodeConnection \
         getNodeHealth deleteNode expireNode renameNode authRegister getAuthStatus getNodeClientUpdate resetNodeName \
-        listPendingAuth listInbox getLoginServer isLockEnabled diagnose getNodeConnectivity"),
+        listPendingAuth listInbox getLoginServer isLockEnabled diagnose getNodeConnectivity checkClientUpdates"),
     (Auditor, "", "listFunnelDomains \
-        listAbsentNodes checkClientUpdates \
+        listAbsentNodes \
         getAppStatus listAppVisits listApps getApp listAppUsers listUserApps listAppTokens \
         listGroups \
         getHttps \
