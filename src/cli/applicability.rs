@@ -5,7 +5,7 @@ use super::error::Error;
 use super::output::Format;
 
 /// The commands that act on this machine or on files, whichever server is selected.
-const WITHOUT_SERVER: [&str; 19] = [
+pub(super) const WITHOUT_SERVER: [&str; 19] = [
     "setup",
     "join",
     "serve",
@@ -28,7 +28,7 @@ const WITHOUT_SERVER: [&str; 19] = [
 ];
 
 /// The commands whose output has only one format.
-const ONE_FORMAT: [&str; 4] = ["completion", "generate config", "debug swarm-table", "recorder"];
+pub(super) const ONE_FORMAT: [&str; 4] = ["completion", "generate config", "debug swarm-table", "recorder"];
 
 /// Returns true if `path`, such as `users create`, is one of these commands or below one.
 pub(super) fn is_among(path: &str, commands: &[&str]) -> bool {

@@ -1,6 +1,7 @@
 //! The CLI works against any replica and fails over when one is down.
 
 mod daily_tasks;
+mod flags;
 
 use crate::support::Cluster;
 

@@ -2,17 +2,22 @@
 //!
 //! A command that talks to a server runs with and without each flag, and with different values. The flag must change
 //! a request or the output. A new flag is checked without further code, unless none of [`VALUES`] fits it.
+//! Any other flag needs an entry in `flags/tested_by.txt`, which names the test that checks its effect.
+
+mod effects;
+mod globals;
 
 use super::hostile::response;
 use super::*;
 use crate::cli::CATALOG;
+use crate::cli::applicability::is_among;
 use clap::{Arg, Command};
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::Duration;
 
-/// The commands that change this machine or start servers. Other tests run them.
-const LOCAL: [&str; 21] = [
+/// The commands that change this machine or start servers, so that they cannot be run with arbitrary values.
+const LOCAL: [&str; 20] = [
     "setup",
     "join",
     "serve",
@@ -23,7 +28,6 @@ const LOCAL: [&str; 21] = [
     "recordings get",
     "import",
     "backup",
-    "cluster snapshot",
     "cluster recover",
     "cluster resize",
     "cluster wait",
@@ -34,30 +38,6 @@ const LOCAL: [&str; 21] = [
     "nodes update-client",
     "funnel enable",
     "dns https enable",
-];
-
-/// The flags that no test uses with at least one of those commands. A new flag needs a test instead of an entry.
-const UNTESTED: &str = "--assume-fleet --cluster --days --dns-provider --dns-zone --ignore-old-cluster \
-    --max-recording-mib --max-sessions --max-sessions-per-node --noise-key --passphrase-file --pids --policy-file \
-    --restart --s3-addressing-style --s3-region --s3-use-role --single-use --skip-backup --timeout --watch \
-    --without-policy --witness --yes-really-load";
-
-/// The flags whose effect depends on a real response, a secret or a file in a particular format.
-const OUT_OF_REACH: [(&str, &str); 14] = [
-    ("users offboard", "--transfer --to"),
-    ("apikeys create", "--secret-file"),
-    ("oauth-clients update", "--scope --tag --description"),
-    ("federated-identities update", "--issuer --subject --audience --claim --scope --tag --description"),
-    ("audit stream set-splunk", "--url --user --period-minutes --compression"),
-    ("audit stream set-s3", "--bucket --prefix --region --endpoint --access-key-id --period-minutes --compression"),
-    ("nodes add-wireguard", "--file --provider --port"),
-    ("diagnose", "--exit-code"),
-    ("apps create", "--wait"),
-    ("apps update", "--wait"),
-    ("policy check", "--access"),
-    ("settings set", "--file"),
-    ("apply", "--check"),
-    ("tailnets usage", "--since --until"),
 ];
 
 /// The values that are tried for every flag. `FILE` and `OTHER` stand for two files.
@@ -81,8 +61,44 @@ fn spellings(flag: &Arg) -> Vec<String> {
     long.into_iter().chain(flag.get_short().map(|short| format!("-{short}"))).collect()
 }
 
-fn is_local(path: &str) -> bool {
-    LOCAL.iter().any(|local| format!("{path} ").starts_with(&format!("{local} ")))
+/// Returns all commands. `cluster snapshot` is left out, because it is another name for `backup`.
+fn commands() -> Vec<(String, Command)> {
+    let mut all = leaves(&(CATALOG.declare)(), "");
+    all.retain(|(path, _)| !is_among(path, &["cluster snapshot"]));
+    all
+}
+
+/// A flag of a command, and the test that checks its effect.
+struct Link {
+    path: &'static str,
+    flag: &'static str,
+    file: &'static str,
+    test: &'static str,
+}
+
+fn links() -> Vec<Link> {
+    let (mut links, mut target) = (Vec::new(), None);
+    for line in include_str!("flags/tested_by.txt").lines().filter(|line| !line.is_empty() && !line.starts_with('#')) {
+        let Some(entry) = line.strip_prefix("  ") else {
+            target = line.split_once(' ');
+            continue;
+        };
+        let ((file, test), (paths, flags)) = (target.unwrap(), entry.split_once(": ").unwrap());
+        for path in paths.split(", ") {
+            links.extend(flags.split(' ').map(|flag| Link { path, flag, file, test }));
+        }
+    }
+    links
+}
+
+/// Returns the source of a test function.
+fn source_of(file: &str, test: &str) -> Option<String> {
+    let text = std::fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join(file)).ok()?;
+    let (before, rest) = text.split_once(&format!("fn {test}()"))?;
+    let (attributes, signature) = before.rsplit_once("\n\n")?.1.rsplit_once('\n')?;
+    let indentation = &signature[..signature.len() - signature.trim_start().len()];
+    let (body, _) = rest.split_once(&format!("\n{indentation}}}\n"))?;
+    (attributes.contains("#[test]") || attributes.contains("#[tokio::test")).then(|| body.to_owned())
 }
 
 /// Removes the time of day, which differs between two runs of a command that computes an expiry.
@@ -156,43 +172,42 @@ fn every_flag_changes_a_request_or_the_output() {
     for (name, content) in [("FILE", "{}"), ("OTHER", r#"{"acls": []}"#)] {
         std::fs::write(directory.path().join(name), content).unwrap();
     }
-    let (mut checked, mut idle) = (0, Vec::new());
-    for (path, command) in leaves(&(CATALOG.declare)(), "").iter().filter(|(path, _)| !is_local(path)) {
-        let skipped = OUT_OF_REACH.iter().find(|(name, _)| *name == path.as_str()).map_or("", |(_, flags)| *flags);
-        // Headscale's flags for bypassing the server only print a warning.
-        let is_skipped = |flag: &str| flag.starts_with("--bypass-") || skipped.split(' ').any(|it| it == flag);
-        for flag in flags(command).filter(|flag| !is_skipped(&spellings(flag)[0])) {
+    let (links, mut checked, mut idle) = (links(), 0, Vec::new());
+    for (path, command) in commands() {
+        for flag in flags(&command) {
+            let name = spellings(flag).remove(0);
+            if links.iter().any(|link| link.path == path && link.flag == name) {
+                continue;
+            }
             checked += 1;
-            if !has_effect(path, command, flag, directory.path()) {
-                idle.push(format!("{path} {}", spellings(flag)[0]));
+            if is_among(&path, &LOCAL) || !has_effect(&path, &command, flag, directory.path()) {
+                idle.push(format!("{path} {name}"));
             }
         }
     }
     assert!(checked > 250, "{checked}");
-    assert!(idle.is_empty(), "these flags had no effect: {idle:#?}");
+    assert!(idle.is_empty(), "these flags showed no effect: fix them, or name their tests in tested_by.txt: {idle:#?}");
 }
 
 #[test]
-fn new_flag_of_a_local_command_needs_a_test() {
-    fn read_all(path: &Path) -> Vec<String> {
-        match std::fs::read_dir(path) {
-            Ok(entries) => entries.flat_map(|entry| read_all(&entry.unwrap().path())).collect(),
-            Err(_) => std::fs::read_to_string(path).into_iter().collect(),
-        }
-    }
-    let root = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let tests: Vec<_> = ["tests/e2e", "src/cli/tests"].iter().flat_map(|it| read_all(&root.join(it))).collect();
-    let mut unused = BTreeSet::new();
-    for (path, command) in leaves(&(CATALOG.declare)(), "").iter().filter(|(path, _)| is_local(path)) {
-        let name = path.rsplit(' ').next().unwrap();
-        // Hidden flags are passed by other commands.
-        let visible = flags(command).filter(|flag| !flag.is_hide_set());
-        for flag in visible.map(spellings).filter(|flag| !UNTESTED.split(' ').any(|it| it == flag[0])) {
-            let uses_flag = |text: &String| text.split([' ', '"', '=']).any(|word| flag.iter().any(|it| it == word));
-            if !tests.iter().any(|text| text.contains(name) && uses_flag(text)) {
-                unused.insert(format!("{path} {}", flag[0]));
+fn named_tests_exist_and_pass_their_flags() {
+    let (commands, mut faults) = (commands(), Vec::new());
+    for Link { path, flag, file, test } in links() {
+        let command = commands.iter().find(|(name, _)| name == path);
+        let names = command.and_then(|(_, command)| flags(command).map(spellings).find(|names| names[0] == flag));
+        let fault = match (names, source_of(file, test)) {
+            (None, _) => "the command has no such flag",
+            (_, None) => "there is no such test",
+            (Some(names), Some(source)) => {
+                let words: Vec<_> = source.split(|c: char| !c.is_alphanumeric() && c != '-').collect();
+                let is_run = words.contains(&path.rsplit(' ').next().unwrap());
+                if is_run && names.iter().any(|name| words.contains(&name.as_str())) {
+                    continue;
+                }
+                "the test does not run the command with this flag"
             }
-        }
+        };
+        faults.push(format!("{path} {flag} in {file} {test}: {fault}"));
     }
-    assert!(unused.is_empty(), "no test uses these flags: {unused:#?}");
+    assert!(faults.is_empty(), "{faults:#?}");
 }

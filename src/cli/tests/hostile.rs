@@ -53,7 +53,7 @@ pub(super) fn response(line: &str) -> Option<Value> {
 }
 
 /// Returns the documented examples, and the commands that list or summarize something.
-fn commands() -> Vec<Vec<String>> {
+pub(super) fn commands() -> Vec<Vec<String>> {
     fn leaves(command: &clap::Command, path: &str) -> Vec<String> {
         let below = command.get_subcommands().flat_map(|it| leaves(it, &format!("{path}{} ", it.get_name())));
         below.chain((!command.has_subcommands()).then(|| path.to_owned())).collect()
