@@ -102,7 +102,7 @@ fn welcome_asks_the_server_for_its_status() {
         let fake = Fake::responding(200, "{}");
         let output = call(line).env("HEADSCALE_UNIX_SOCKET", fake.socket().display()).run_with(|_| {
             Box::pin(async {
-                tokio::time::sleep(std::time::Duration::from_secs(1)).await;
+                tokio::time::sleep(std::time::Duration::from_secs(2)).await;
                 Ok(())
             })
         });

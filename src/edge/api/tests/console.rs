@@ -11,7 +11,7 @@ use quorumscale_state::{ConsoleSession, Expiry, Origin, Role};
 use std::collections::BTreeSet;
 
 /// The operations that members may call, listed here so that none is added by accident.
-const OPEN: [&str; 43] = [
+const OPEN: [&str; 44] = [
     "createOwnAppToken",
     "listOwnAppTokens",
     "listOwnApps",
@@ -161,6 +161,8 @@ async fn member_lists_show_only_own_resources() {
         let nodes = member.ok("GET", &format!("/node{query}"), Value::Null).await["nodes"].clone();
         assert_eq!((nodes.as_array().unwrap().len(), &nodes[0]["givenName"]), (1, &json!("laptop")), "{query}");
     }
+    let checked = member.ok("POST", "/client_updates/check", json!({"nodeIds": ["1", "2", "3"]})).await;
+    assert_eq!(checked["nodes"].as_object().unwrap().keys().collect::<Vec<_>>(), ["3"]);
     member.refused("GET", "/node?user=bob", Value::Null).await;
     member.refused("GET", "/node?user=tagged-devices", Value::Null).await;
     for query in ["", "?name=bob", "?id=1"] {

@@ -52,3 +52,24 @@ async fn extra_record_reserves_its_name_at_once() {
     world.ok("PATCH", "/settings", json!({"values": {"dns.extra_records": records}})).await;
     assert_eq!(name_of_new(&world, "grafana", tagged("tag:web")).await, "grafana-1");
 }
+
+#[tokio::test]
+async fn tailnet_file_takes_any_reference_to_a_keys_owner_but_a_chosen_name() {
+    let world = World::new();
+    let dana = quorumscale_state::ProviderUser {
+        provider_id: "https://id.example.com/1".into(),
+        name: Some("dana".into()),
+        display_name: String::new(),
+        email: Some("dana@example.com".into()),
+        profile_pic_url: String::new(),
+        shares_name: false,
+    };
+    world.cluster.write(Command::PutProviderUser(dana)).await.unwrap();
+    for user in ["dana@example.com", "Lee, Dana <Dana@example.com>", "1", "#1", "https://id.example.com/1", "dana"] {
+        let key = json!({"name": "k", "user": user, "expires": "2099-01-01T00:00:00Z", "secret_output_file": "k"});
+        let document = json!({"auth_keys": [key]}).to_string();
+        let plan = world.ok("POST", "/apply/plan", json!({ "document": document })).await.to_string();
+        let expected = if user == "dana" { "use an email address or an ID" } else { "dana (ID 1)" };
+        assert!(plan.contains(expected), "{user}: {plan}");
+    }
+}
