@@ -30,7 +30,7 @@ pub(super) async fn start(
     let (mut changes, cluster) = (config.clone(), environment.cluster.clone());
     let mut rules = changes.borrow_and_update().oidc.clone();
     let mut running = stop.child_token();
-    let first = launch(&rules, &environment, guard.as_ref(), &running).await;
+    let first = launch(&rules, &environment, guard.as_ref(), None, &running).await;
     let (sender, receiver) =
         watch::channel(first.map_err(|error| StartError::new("login with OpenID Connect", error))?);
     let roles = config.clone();
@@ -44,7 +44,8 @@ pub(super) async fn start(
             // After startup, don't wait for an unavailable provider.
             let lenient = |rules| quorumscale_config::Oidc { when_unavailable: WhenUnavailable::Serve, ..rules };
             let lenient: Vec<_> = rules.iter().cloned().map(lenient).collect();
-            let next = launch(&lenient, &environment, guard.as_ref(), &running).await;
+            let previous = sender.borrow().clone();
+            let next = launch(&lenient, &environment, guard.as_ref(), previous.as_deref(), &running).await;
             let note = |error| format!("logins are unavailable: {error}. Fix the problem and restart the replica");
             cluster.report(Concern::IdentityProviders, next.as_ref().err().map(note));
             // Drop the previous rules even on failure, because they may be more permissive than the new rules.
@@ -67,12 +68,14 @@ async fn launch(
     rules: &[quorumscale_config::Oidc],
     environment: &Environment,
     guard: Option<&Outbound>,
+    previous: Option<&Oidc>,
     stop: &CancellationToken,
 ) -> Result<Option<Arc<Oidc>>, quorumscale_oidc::StartError> {
     let providers = match guard {
         None => try_join_all(rules.iter().map(DiscoveredProvider::look)).await?,
         Some(guard) => try_join_all(rules.iter().map(|rules| DiscoveredProvider::look_through(rules, guard))).await?,
     };
+    let providers: Vec<_> = providers.into_iter().map(|provider| provider.succeeding(previous)).collect();
     Ok((!providers.is_empty()).then(|| Oidc::start(providers, environment.clone(), stop)))
 }
 

@@ -65,7 +65,7 @@ pub use role_review::{are_roles_agreed, demotes_last_admin, omitted_admins, revo
 
 use provider::{Provider, ProviderClient};
 use quorumscale_cluster::Cluster;
-use quorumscale_cluster::crashes::spawn_restarting;
+use quorumscale_cluster::crashes::{restarting, spawn_restarting};
 use quorumscale_config::{ClientSecret, WhenUnavailable};
 use quorumscale_jwt::excerpt;
 use quorumscale_limits::{FailureLimiter, Limits};
@@ -73,6 +73,7 @@ use quorumscale_operations::seal::{self, StateSealer};
 use quorumscale_policy::CompiledPolicies;
 use quorumscale_util::live::Live;
 use quorumscale_util::sensitive::Sensitive;
+use quorumscale_util::supervisor::spawn_until;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -115,6 +116,9 @@ pub struct DiscoveredProvider {
     provider: Arc<Provider>,
     /// The reason for the most recent failed or refused refresh on this replica.
     last_refresh_failure: arc_swap::ArcSwapOption<String>,
+    /// Locked by the task that refreshes the users, and shared with the provider's earlier settings. Some providers
+    /// revoke a user's tokens if one is sent twice.
+    term: Arc<tokio::sync::Mutex<Option<refresh::Term>>>,
 }
 
 /// Handles logins through the configured identity providers.
@@ -208,7 +212,17 @@ impl DiscoveredProvider {
             secret: read_secret(&rules.client_secret)?,
             provider: Arc::new(provider),
             last_refresh_failure: None.into(),
+            term: Arc::default(),
         })
+    }
+
+    /// Continues the refreshes of the service that was started with the previous settings.
+    pub fn succeeding(mut self, previous: Option<&Oidc>) -> Self {
+        let same = previous.and_then(|oidc| oidc.providers.iter().find(|it| it.rules.issuer == self.rules.issuer));
+        if let Some(same) = same {
+            self.term = same.term.clone();
+        }
+        self
     }
 
     /// Attempts discovery, and returns the message for an admin if it fails.
@@ -242,13 +256,18 @@ impl Oidc {
                 let oidc = shared.clone();
                 async move {
                     let idp = &oidc.providers[number];
-                    futures::future::join3(idp.provider.follow(), oidc.refresh_users(idp), oidc.review_names(idp))
-                        .await;
+                    futures::future::join(idp.provider.follow(), oidc.review_names(idp)).await;
                 }
             });
+            let (shared, stopped) = (oidc.clone(), stop.clone());
+            let refreshes = restarting(&oidc.environment.cluster, "an identity provider's refreshes", move |_| {
+                let (oidc, stop) = (shared.clone(), stopped.clone());
+                async move { oidc.refresh_users(&oidc.providers[number], &stop).await }
+            });
+            spawn_until(stop, refreshes);
         }
         let (reporter, stopped) = (oidc.clone(), stop.clone());
-        quorumscale_util::supervisor::spawn_until(stop, async move {
+        spawn_until(stop, async move {
             stopped.run_until_cancelled(reporter.report_refresh_health()).await;
         });
         oidc

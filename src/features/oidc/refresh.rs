@@ -11,7 +11,7 @@
 //! | `invalid_grant` for many users at once | The users keep their access, and the cluster reports a warning. |
 //! | Any other refusal | The user gets a grace period, unless a request without a user is refused in the same way. |
 //! | Status 500 or an unreadable refusal repeatedly, while other users are confirmed | The user gets a grace period. |
-//! | New tokens, but status 401 or 403 from UserInfo | Nothing changes. The next token request shows whether the user was just disabled. |
+//! | New tokens, but status 401 or 403 from UserInfo | The user is not confirmed, but their grace period ends. The next token request shows whether the user was just disabled. |
 //! | Status 429, or a `Retry-After` header | Nothing changes. The round ends, and the next one waits for `Retry-After`. |
 //! | Any other error, or no response within 30 seconds | Nothing changes. The leader retries after a minute, and doubles the delay up to 15 minutes. |
 //!
@@ -24,7 +24,6 @@
 //! - A refresh failed or was postponed. A response that contained a rotated token may have been lost, and an outage of
 //!   UserInfo prevents the login that would replace an expired token.
 //! - The leader changed or restarted, or the cluster was restored from a backup.
-//! - The identity provider settings changed, which cancels the refreshes in progress.
 //! - The refresh is more than 10 minutes overdue.
 
 use super::claims::Claims;
@@ -42,10 +41,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::sync::{OnceCell, watch};
+use tokio_util::sync::CancellationToken;
 
 /// The maximum number of concurrent requests to one provider.
 const CONCURRENCY: usize = 4;
 const WRITE_RETRY: Duration = Duration::from_secs(1);
+/// How long the refreshes in progress may take to finish after the settings have changed.
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(90);
 /// A token whose refresh is overdue by this much may have expired in the meantime.
 const OVERDUE: Duration = Duration::from_secs(10 * 60);
 /// How many users are checked before a refusal is acted on. Users come due one by one, so without checking some early,
@@ -58,6 +60,8 @@ pub struct Refresher<'a> {
     idp: &'a DiscoveredProvider,
     interval: Duration,
     leadership: watch::Receiver<bool>,
+    /// Canceled when the provider's settings are replaced.
+    stop: CancellationToken,
     /// Tokens that the provider may have replaced or expired without our knowledge: those from before this term, which
     /// includes a restored backup, and those whose last refresh failed. A newer login's token is not in doubt.
     doubtful: BTreeMap<UserId, Arc<RefreshToken>>,
@@ -67,6 +71,14 @@ pub struct Refresher<'a> {
     retries: Retries,
     /// The provider's error code for a request without a user, once this round has needed it.
     code_without_user: OnceCell<Option<String>>,
+    /// Whether the provider has accepted a token, but withheld its user's claims, since the last mass refusal.
+    accepts_tokens: bool,
+}
+
+/// The part of a [`Refresher`] that outlasts a change of the settings.
+pub(super) struct Term {
+    leadership: watch::Receiver<bool>,
+    doubtful: BTreeMap<UserId, Arc<RefreshToken>>,
 }
 
 /// The result of refreshing one user.
@@ -79,7 +91,7 @@ enum Attempt {
     Refused(Box<RefusedUser>),
     /// A refusal if the provider works for other users, and otherwise a failure.
     FailedAgain(Box<RefusedUser>),
-    /// The user logged in, or was disabled or deleted, in the meantime.
+    /// The user logged in or was disabled or deleted in the meantime, or the settings have changed.
     Superseded,
     /// No request was sent, because the provider is rate-limiting us. The token may expire before its next turn.
     Postponed(Arc<RefreshToken>),
@@ -96,20 +108,52 @@ struct RefusedUser {
 }
 
 impl Oidc {
-    /// Refreshes a provider's users whenever this replica is the leader.
-    pub(super) async fn refresh_users(&self, idp: &DiscoveredProvider) {
-        let Some(interval) = idp.rules.refresh_interval else { return };
+    /// Refreshes a provider's users whenever this replica is the leader. Once `stop` is canceled, it waits for the
+    /// requests in progress, because their responses contain the only valid tokens.
+    pub(super) async fn refresh_users(&self, idp: &DiscoveredProvider, stop: &CancellationToken) {
+        let Some(interval) = idp.rules.refresh_interval else { return stop.cancelled().await };
+        let time_limit = async {
+            stop.cancelled().await;
+            tokio::time::sleep(DRAIN_TIMEOUT).await;
+        };
+        tokio::select! {
+            () = self.run_terms(idp, interval, stop) => {}
+            () = time_limit => {}
+        }
+    }
+
+    async fn run_terms(&self, idp: &DiscoveredProvider, interval: Duration, stop: &CancellationToken) {
+        let mut term = idp.term.lock().await;
+        while let Some(mut refresher) = stop.run_until_cancelled(self.next_term(idp, interval)).await {
+            refresher.stop = stop.clone();
+            if let Some(earlier) = term.take().filter(|it| is_unchanged(&it.leadership)) {
+                refresher.doubtful = earlier.doubtful;
+            }
+            loop {
+                let has_round = stop.run_until_cancelled(refresher.wait_for_next_round()).await;
+                match has_round {
+                    Some(true) => refresher.run_round_except(&refresher.retries.waiting()).await,
+                    Some(false) => break,
+                    None => {
+                        *term = Some(Term { leadership: refresher.leadership, doubtful: refresher.doubtful });
+                        return;
+                    }
+                }
+            }
+        }
+    }
+
+    /// Waits until this replica leads a production cluster.
+    async fn next_term<'a>(&'a self, idp: &'a DiscoveredProvider, interval: Duration) -> Refresher<'a> {
         self.environment.cluster.until_production().await;
         let mut leadership = self.environment.cluster.leadership();
         while leadership.wait_for(|leads| *leads).await.is_ok() {
-            let Ok(mut refresher) = Refresher::start(self, idp, interval).await else {
-                tokio::time::sleep(WRITE_RETRY).await;
-                continue;
-            };
-            while refresher.wait_for_next_round().await {
-                refresher.run_round_except(&refresher.retries.waiting()).await;
+            if let Ok(refresher) = Refresher::start(self, idp, interval).await {
+                return refresher;
             }
+            tokio::time::sleep(WRITE_RETRY).await;
         }
+        std::future::pending().await
     }
 
     /// Encrypts a token for storage. Returns `None` if there is no token or the provider's users are not refreshed.
@@ -146,7 +190,19 @@ impl<'a> Refresher<'a> {
         let view = oidc.environment.cluster.linearizable().await?;
         let doubtful = tokens_of(&view, idp).map(|(user, token)| (user, token.clone())).collect();
         let (backoff, retries, code_without_user) = (OnceLock::new(), Retries::new(interval), OnceCell::new());
-        Ok(Self { oidc, idp, interval, leadership, doubtful, backoff, retries, code_without_user })
+        let (stop, accepts_tokens) = (CancellationToken::new(), false);
+        Ok(Self {
+            oidc,
+            idp,
+            interval,
+            leadership,
+            stop,
+            doubtful,
+            backoff,
+            retries,
+            code_without_user,
+            accepts_tokens,
+        })
     }
 
     /// Waits for the next round, or returns false as soon as the term ends. That doesn't cancel a round, which
@@ -157,7 +213,11 @@ impl<'a> Refresher<'a> {
     }
 
     fn is_current(&self) -> bool {
-        self.cluster().is_leader() && self.leadership.has_changed().is_ok_and(|changed| !changed)
+        self.cluster().is_leader() && is_unchanged(&self.leadership)
+    }
+
+    fn may_continue(&self) -> bool {
+        self.is_current() && !self.stop.is_cancelled()
     }
 
     fn cluster(&self) -> &Cluster {
@@ -180,15 +240,20 @@ impl<'a> Refresher<'a> {
         let (refused, _) = tally(&attempts);
         if refused > 0 || attempts.values().any(|it| matches!(it, Attempt::FailedAgain(_))) {
             self.check_sample(SAMPLE_SIZE.saturating_sub(refused), &mut attempts, &mut accepted).await;
-            // Users without claims never close the circuit breaker, so check enough of them before it opens.
+            // Users without claims are not confirmed, so check enough of them before the circuit breaker opens.
             let (now_refused, confirmed) = tally(&attempts);
             if now_refused == refused && attempts.values().any(|it| matches!(it, Attempt::ClaimsWithheld)) {
                 let missing = refused.saturating_sub(confirmed + accepted.len());
                 self.check_sample(missing, &mut attempts, &mut accepted).await;
             }
         }
-        // Leave an incomplete round to the next leader.
-        if !self.is_current() {
+        // Leave an incomplete round to the next leader, or to the new settings.
+        if !self.may_continue() {
+            for (user, attempt) in attempts {
+                if let Attempt::Failed(token) | Attempt::Postponed(token) = attempt {
+                    self.note_failure(user, token);
+                }
+            }
             return;
         }
 
@@ -197,11 +262,15 @@ impl<'a> Refresher<'a> {
         self.retries.note_round(self.backoff.get().is_some() && confirmed == 0);
         // Without a whole sample, a mass refusal would look like a single one.
         let lacks_sample = self.backoff.get().is_some() && refused + confirmed < SAMPLE_SIZE;
+        let mass_refusal = is_mass_refusal(refused, confirmed);
+        let has_accepted = attempts.values().any(|it| matches!(it, Attempt::ClaimsWithheld));
+        self.accepts_tokens = !mass_refusal && (self.accepts_tokens || has_accepted);
         let circumstances = Circumstances {
             now: self.oidc.now(),
             grace_period: self.idp.rules.refresh_grace_period,
             breaker: Breaker::of(&tokens_of(&self.cluster().view(), self.idp).map(|(_, it)| &**it).collect::<Vec<_>>()),
-            mass_refusal: is_mass_refusal(refused, confirmed),
+            mass_refusal,
+            accepts_tokens: self.accepts_tokens,
         };
         for (user, attempt) in attempts {
             if matches!(attempt, Attempt::ClaimsWithheld | Attempt::Failed(_) | Attempt::FailedAgain(_)) {
@@ -279,7 +348,7 @@ impl<'a> Refresher<'a> {
             idp.last_refresh_failure.store(Some(error.to_string().into()));
             Attempt::Failed(token.clone().into())
         };
-        let Some(known) = self.cluster().view().refresh_token(user).cloned().filter(|_| self.is_current()) else {
+        let Some(known) = self.cluster().view().refresh_token(user).cloned().filter(|_| self.may_continue()) else {
             return Attempt::Superseded;
         };
         if self.backoff.get().is_some() {
@@ -338,10 +407,19 @@ impl<'a> Refresher<'a> {
             Err(error) if error.is_user_info_refusal() => {
                 tracing::warn!(%user, issuer = idp.rules.issuer, %error, "UserInfo was refused; access is unchanged");
                 idp.last_refresh_failure.store(Some(error.for_admin().into()));
+                if stored.grace.is_some() {
+                    // The provider no longer refuses the user. Their confirmation deadline still applies.
+                    let accepted = RefreshToken { grace: None, ..stored.clone() };
+                    self.store(user, &stored, Some(accepted), |known| self.unchanged(known)).await;
+                }
                 return Attempt::ClaimsWithheld;
             }
             Err(error) => return fail(&stored, &error),
         };
+        // The former settings may grant a role that the new ones don't.
+        if self.stop.is_cancelled() {
+            return Attempt::Superseded;
+        }
         if let Err(denied) = access_rules::check_known_claims(&claims, &idp.rules) {
             let (refusal, reason) = (Refusal::Claims, denied.name().into());
             idp.last_refresh_failure.store(Some(denied.to_string().into()));
@@ -463,6 +541,10 @@ pub(super) fn tokens_of<'s>(
         state.user(id).is_some_and(|user| !user.is_disabled() || is_recoverable(user))
     };
     state.refresh_tokens().filter(move |(user, token)| token.issuer == idp.rules.issuer && is_checked(*user))
+}
+
+fn is_unchanged(leadership: &watch::Receiver<bool>) -> bool {
+    leadership.has_changed().is_ok_and(|changed| !changed)
 }
 
 /// Returns true if a user's claims newly violate the `allowed_*` lists. Only users with claims can show that the lists

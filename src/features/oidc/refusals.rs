@@ -8,8 +8,8 @@
 //! Before the leader acts on a refusal, it refreshes other users ahead of schedule, until it has checked ten users. If
 //! the provider refuses at least three users, and refuses more users than it confirms, the cause is probably an outage
 //! or a configuration mistake. In that case, all refused users get a grace period, and `cluster status` shows a
-//! warning. These grace periods are extended only while the provider confirms no one, and then at most until the
-//! users' confirmations lapse.
+//! warning. These grace periods are extended only while the provider accepts no one's token, and then at most until
+//! the users' confirmations lapse.
 //!
 //! After you fix the cause, the leader's next retry confirms the users whose tokens are still valid. The other users
 //! have to log in again. The warning clears when fewer than three refused users remain, or when at least as many users
@@ -82,6 +82,9 @@ pub(super) struct Circumstances {
     pub breaker: Breaker,
     /// Whether this round was a mass refusal.
     pub mass_refusal: bool,
+    /// Whether the provider has accepted the tokens of users whose claims it withholds. That shows that it doesn't
+    /// refuse every token, but not that the `allowed_*` lists are correct.
+    pub accepts_tokens: bool,
 }
 
 impl Circumstances {
@@ -90,7 +93,8 @@ impl Circumstances {
         let Self { now, breaker, .. } = self;
         if let Some(grace) = token.grace {
             let is_explained = grace.mass_refusal || refusal != Refusal::Claims;
-            let is_running = now < grace.deadline || breaker.extends_grace() || self.mass_refusal;
+            let is_extended = breaker.extends_grace() && (refusal == Refusal::Claims || !self.accepts_tokens);
+            let is_running = now < grace.deadline || is_extended || self.mass_refusal;
             return (is_explained && is_running).then_some(GracePeriod { last_refused: now, ..grace });
         }
         let mass_refusal = self.mass_refusal || breaker.covers(token);

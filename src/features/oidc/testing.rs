@@ -36,6 +36,8 @@ pub struct Fake {
 struct Shared {
     issuer: String,
     inner: Mutex<Inner>,
+    /// The token endpoint sends no response while this is locked.
+    responses: tokio::sync::Mutex<()>,
 }
 
 struct Inner {
@@ -123,11 +125,12 @@ impl Fake {
             offers_offline_access: false,
             requires_pkce: false,
         };
-        let shared = Arc::new(Shared { issuer: issuer.clone(), inner: Mutex::new(inner) });
+        let shared =
+            Arc::new(Shared { issuer: issuer.clone(), inner: Mutex::new(inner), responses: Default::default() });
         let router = Router::new()
             .route("/.well-known/openid-configuration", get(configuration))
             .route("/keys", get(keys))
-            .route("/token", post(token))
+            .route("/token", post(held_token))
             .route("/user", get(user_info))
             .with_state(shared.clone());
         let server = tokio::spawn(async move { axum::serve(listener, router).await.unwrap() });
@@ -277,6 +280,11 @@ impl Fake {
         self.inner().loses_responses = loses;
     }
 
+    /// Delays the token endpoint's responses until the result is dropped. The requests still use up their tokens.
+    pub async fn hold_responses(&self) -> tokio::sync::MutexGuard<'_, ()> {
+        self.shared.responses.lock().await
+    }
+
     /// Returns the number of requests to the token endpoint.
     pub fn redeemed(&self) -> usize {
         self.inner().redeemed
@@ -336,6 +344,12 @@ async fn keys(State(shared): State<Arc<Shared>>, headers: HeaderMap) -> Response
     let (x, y) = (BASE64.encode(&point[1..33]), BASE64.encode(&point[33..]));
     Json(json!({ "keys": [{ "kty": "EC", "crv": "P-256", "kid": inner.key_id, "use": "sig", "x": x, "y": y }] }))
         .into_response()
+}
+
+async fn held_token(State(shared): State<Arc<Shared>>, headers: HeaderMap, form: RawForm) -> Response {
+    let response = token(State(shared.clone()), headers, form).await;
+    drop(shared.responses.lock().await);
+    response
 }
 
 async fn token(State(shared): State<Arc<Shared>>, headers: HeaderMap, RawForm(form): RawForm) -> Response {
@@ -458,6 +472,10 @@ pub fn rules(issuer: &str) -> quorumscale_config::Oidc {
 impl crate::Oidc {
     pub fn providers(&self) -> &[crate::DiscoveredProvider] {
         &self.providers
+    }
+
+    pub fn environment(&self) -> crate::Environment {
+        self.environment.clone()
     }
 
     pub fn policies(&self) -> &quorumscale_policy::CompiledPolicies {

@@ -343,6 +343,26 @@ async fn accepted_tokens_rule_out_a_mass_refusal_even_without_claims() {
 }
 
 #[tokio::test]
+async fn accepted_token_ends_a_mass_refusal_even_without_claims() {
+    let world = World::refreshing(|rules| rules).await;
+    let mut leader = world.lead(&TEAM).await;
+    world.fake.refuse_client(Some("invalid_grant"));
+    world.next_hour(&mut leader, &TEAM).await;
+    assert_eq!(TEAM.map(|name| world.status(name)), [InGrace; 4]);
+
+    world.fake.refuse_client(None);
+    TEAM[..3].iter().for_each(|name| world.fake.revoke(name));
+    world.fake.set_account(json!({ "sub": "dan" }));
+    world.fake.says_nothing_of_users(403);
+    world.next_hour(&mut leader, &TEAM).await;
+    assert_eq!(TEAM.map(|name| world.status(name)), [InGrace, InGrace, InGrace, Active]);
+    world.age(&TEAM, 23 * HOUR).await;
+    world.next_hour(&mut leader, &TEAM).await;
+    assert_eq!(TEAM.map(|name| world.status(name)), [Disabled, Disabled, Disabled, Active]);
+    assert!(!world.warnings().contains("at once"), "{}", world.warnings());
+}
+
+#[tokio::test]
 async fn users_without_claims_do_not_vouch_for_the_allowed_lists() {
     let refused = ["eve", "fay", "gus"];
     let everyone = [TEAM.as_slice(), &refused].concat();
@@ -424,6 +444,42 @@ async fn new_leader_doubts_inherited_tokens() {
     world.fake.revoke("bob");
     world.next_hour(&mut leader, &["ann", "bob"]).await;
     assert_eq!([world.status("ann"), world.status("bob")], [InGrace, Disabled]);
+}
+
+#[tokio::test]
+async fn settings_change_loses_no_token_and_delays_no_refusal() {
+    async fn until(is_done: impl Fn() -> bool) {
+        while !is_done() {
+            tokio::time::sleep(Duration::from_millis(5)).await;
+        }
+    }
+    for (has_left, expected) in [(false, Active), (true, Disabled)] {
+        let world = World::refreshing(|rules| rules).await;
+        assert_eq!(world.sign_in("ann", json!({})).await.status, 302);
+        let (ann, requests) = (world.user("ann").unwrap().id, world.fake.redeemed());
+        let (first, second) = (CancellationToken::new(), CancellationToken::new());
+        let mut rules = config::Oidc {
+            refresh_interval: Some(Duration::from_secs(1)),
+            when_unavailable: config::WhenUnavailable::Refuse,
+            ..rules(&world.fake.issuer)
+        };
+        let provider = DiscoveredProvider::look(&rules).await.unwrap();
+        let old = Oidc::start(vec![provider], world.oidc.environment(), &first);
+        let held = world.fake.hold_responses().await;
+        until(|| world.fake.redeemed() > requests).await;
+
+        first.cancel();
+        rules.roles.clear();
+        let provider = DiscoveredProvider::look(&rules).await.unwrap().succeeding(Some(&*old));
+        Oidc::start(vec![provider], world.oidc.environment(), &second);
+        if has_left {
+            world.fake.revoke("ann");
+        }
+        drop(held);
+        until(|| world.status("ann") != Active || world.access("ann").0 == Role::Member).await;
+        assert_eq!((world.status("ann"), world.cluster.view().refresh_token(ann).is_none()), (expected, has_left));
+        second.cancel();
+    }
 }
 
 #[tokio::test]
