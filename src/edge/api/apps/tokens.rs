@@ -57,7 +57,7 @@ struct OwnTokenRequest {
     app: String,
     #[serde(default)]
     description: String,
-    /// When the token expires. The default is a year from now.
+    /// When the token expires. The default is a year from now, and only an admin can choose a later time.
     #[serde(default)]
     #[schemars(with = "formats::Time")]
     expiration: Option<jiff::Timestamp>,

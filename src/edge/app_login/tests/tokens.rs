@@ -116,6 +116,18 @@ async fn credentials_do_not_return_with_their_user_or_pass_to_a_namesake() {
 }
 
 #[tokio::test]
+async fn token_ends_when_its_application_changes_its_domain() {
+    let mut world = with_token(World::new());
+    world.publish("photos", "pictures.example.org");
+    world.publish("wiki", "wiki.example.org");
+    assert_eq!(world.send("wiki", "GET /", &OWN_HEADER).await.status(), 200);
+    for domain in ["docs.example.org", "wiki.example.org"] {
+        world.publish("wiki", domain);
+    }
+    assert_eq!(world.send("wiki", "GET /", &OWN_HEADER).await.status(), 401);
+}
+
+#[tokio::test]
 async fn token_follows_a_merge_and_ends_with_the_merged_user() {
     let mut world = with_token(World::new());
     world.grant(&[], &["*"]);

@@ -107,6 +107,10 @@ pub(crate) fn store(txn: &mut Transaction, app: App) -> Result<(), Refused> {
     if get(txn, app.id).is_none() && txn.tables.apps.len() >= MAX_APPS {
         return Err(AppError::TooMany(MAX_APPS).into());
     }
+    // Programs keep sending their tokens to the former domain, which someone else may control by now.
+    if get(txn, app.id).is_some_and(|old| old.spec.domain != app.spec.domain) {
+        tokens::revoke_where(txn, |_, token| token.app == app.id);
+    }
     txn.put::<Apps>(app.id, app);
     Ok(())
 }

@@ -29,6 +29,8 @@ pub enum AppError {
     TooManyTokens(usize),
     #[error("the token's expiration is in the past ({0}): choose a later time")]
     PastExpiration(crate::Time),
+    #[error("the token's expiration is more than a year away ({0}): choose an earlier time, or ask an admin")]
+    LateExpiration(crate::Time),
 }
 
 impl AppError {

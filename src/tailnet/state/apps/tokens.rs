@@ -1,7 +1,7 @@
 //! Tokens with which a script or a mobile app opens one application as one user.
 //!
 //! A token only identifies its user, so the policy still decides each request. It is deleted when its user is disabled,
-//! reset or deleted, and when another person who created it loses the right to.
+//! reset or deleted, when another person who created it loses the right to, and when its application's domain changes.
 
 use super::{App, AppError, spec};
 use crate::apply::{Edited, Transaction};
@@ -12,12 +12,15 @@ use crate::table::AppTokens;
 use crate::{AuditTarget, Done, Missing, Refused, SecretHash, State, Time, UserId, key_parts, user};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
+use std::time::Duration;
 
 /// The start of every token, which is followed by its ID, a dash and its secret.
 pub const TOKEN_START: &str = "hskey-app-";
 
 const MAX_PER_USER: usize = 50;
 const MAX_TOKENS: usize = 20_000;
+/// The longest lifetime that anyone but an admin can choose: a year, and a day for leap years and clocks that are ahead.
+const MAX_OWN_LIFETIME: Duration = Duration::from_secs(366 * 24 * 60 * 60);
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AppToken {
@@ -80,6 +83,9 @@ pub(super) fn create(txn: &mut Transaction, new: &NewToken) -> Result<Edited, Re
     let created = txn.now();
     if expires <= created {
         return Err(AppError::PastExpiration(expires).into());
+    }
+    if txn.caller.credential.as_ref().is_some_and(|it| !it.is_admin()) && created + MAX_OWN_LIFETIME < expires {
+        return Err(AppError::LateExpiration(expires).into());
     }
     if get(txn, &id).is_some() {
         return Err(Refused::KeyPrefixTaken);

@@ -1,5 +1,6 @@
 //! Tests of the rules for accounts, temporary access, provisioning and offboarding.
 
+mod app_tokens;
 mod confirmation;
 mod guessing;
 mod guest_limits;

@@ -61,7 +61,7 @@ function list(apps) {
 async function createToken({ name, title }) {
   const secret = await form(
     `Create a token for ${title}`,
-    [descriptionField(), lifetimeField(365)],
+    [descriptionField(), lifetimeField(365, 365)],
     "Create",
     async ({ description, days }) =>
       (await request("POST", "/account/app-tokens", { app: name, description, expiration: inDays(days) })).secret,

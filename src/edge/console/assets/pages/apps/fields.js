@@ -49,7 +49,7 @@ const BASIC = [
     name: "domain",
     label: "Domain",
     placeholder: "wiki.example.com",
-    hint: "The public name. Its certificate is ordered automatically.",
+    hint: "The public name. Its certificate is ordered automatically. Changing it revokes the application's tokens.",
     manual: "guides/applications#dns-and-certificates",
     required: true,
   },
