@@ -3,7 +3,7 @@
 use crate::auth::CLIENT_PREFIX;
 use crate::error::OperationError;
 use crate::secret::SecretWrite;
-use crate::{Options, api_keys, auth_keys, scim};
+use crate::{Options, api_keys, auth_keys, oauth_clients, scim};
 use quorumscale_cluster::WriteContext;
 use quorumscale_state::SecretHash;
 use quorumscale_state::people::PeopleEdit;
@@ -18,6 +18,10 @@ pub async fn adopt(options: &Options, ctx: WriteContext, credential: &str) -> Re
             "{credential:?} is not a credential: use an ID from \"quorumscale users orphans\", such as auth-key:7"
         ))
     })?;
+    if let AssetId::FederatedIdentity(id) = &id {
+        let view = options.cluster.linearizable().await?;
+        view.federated_identity(id).map_or(Ok(()), |identity| oauth_clients::check_owner(&identity.trust))?;
+    }
     let mut write = SecretWrite::new(options, ctx);
     let prefix = |write: &SecretWrite| write.secret("prefix")[..12].to_owned();
     let hashed = if matches!(id, AssetId::ScimToken(_)) { scim::token(&write) } else { write.secret("key") };

@@ -1,7 +1,5 @@
 //! Creates, updates and deletes OAuth clients and federated identities.
 
-mod public_issuers;
-
 use crate::auth::{CLIENT_PREFIX, Principal};
 use crate::auth_keys::check_description;
 use crate::error::{OperationError, unexpected};
@@ -217,7 +215,11 @@ pub fn check_trust(outbound: &Outbound, trust: &TrustRules) -> Result<(), Operat
         check_text("each name in customClaimRules", name)?;
         check_text(&format!("the rule for the claim {name:?}"), pattern)?;
     }
-    public_issuers::check_owner(trust)
+    check_owner(trust)
+}
+
+pub(crate) fn check_owner(trust: &TrustRules) -> Result<(), OperationError> {
+    trust.owner_problem().map_or(Ok(()), |problem| Err(OperationError::bad_request(problem)))
 }
 
 fn check_issuer(outbound: &Outbound, issuer: &str) -> Result<(), OperationError> {

@@ -54,9 +54,7 @@ fn problem(view: &State) -> Option<String> {
     if !suspended.is_empty() {
         return Some(suspended.join("; "));
     }
-    let end = suspension::handover_end(view)?;
-    suspension::orphans(view)
-        .iter()
-        .any(|orphan| orphan.works_until.is_some())
-        .then(|| format!("the credentials of former admins stop working at {end}: see \"quorumscale users orphans\""))
+    suspension::handover_end(view)?;
+    let end = suspension::orphans(view).iter().filter_map(|orphan| orphan.works_until).min()?;
+    Some(format!("some credentials stop working at {end} unless you adopt them: see \"quorumscale users orphans\""))
 }

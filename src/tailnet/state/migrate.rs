@@ -7,7 +7,7 @@
 use crate::apply::Transaction;
 use crate::credential::console;
 use crate::people::assets::AssetId;
-use crate::people::{assets, chain, identity, issuance, suspension};
+use crate::people::{assets, chain, identity, issuance, notice, operators, suspension, unknown_creators};
 use crate::table::{ApiKeyOwners, AuthKeyCreators, ClockTable, DnsRecords, DnsTable};
 use crate::{
     ApiKeyId, AuthKeyId, ConsoleSession, Done, ManagedDns, Origin, PREVIOUS_FORMAT, Proposal, Refused, State, audit,
@@ -34,6 +34,8 @@ pub(crate) fn convert(txn: &mut Transaction, from: u32) {
     if is_switch {
         issuance::adopt_by_creators(txn);
         chain::recover(txn);
+        notice::give_to_open_identities(txn);
+        unknown_creators::presume(txn);
         assets::mark_listed(txn);
         suspension::begin_handover(txn);
         split_dns_row(txn);
@@ -42,6 +44,7 @@ pub(crate) fn convert(txn: &mut Transaction, from: u32) {
         crate::sharing::scope::convert(txn);
         tailnets::login_names::convert(txn);
         convert_hosted(txn);
+        operators::recover(txn);
     }
 }
 

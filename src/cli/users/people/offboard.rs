@@ -21,7 +21,7 @@ pub(in crate::cli::users) struct Offboard {
     /// Name or ID of the user who receives those items
     #[arg(long, value_name = "string", value_parser = identifier::parse)]
     to: Option<Identifier>,
-    /// Tagged nodes to delete, such as node:8; the others keep working
+    /// Tagged nodes and credentials without a creator to revoke, such as node:8,api-key:2; the others keep working
     #[arg(long, value_name = "strings", value_delimiter = ',')]
     revoke: Vec<String>,
     /// List the items without changing anything
@@ -38,8 +38,8 @@ pub(super) async fn run(context: &mut Context<'_>, args: Offboard) -> Result<(),
     };
     let id = id_of(context, user).await?;
     let owned: UserAssets = context.client()?.call("listing the user's items", V1::listUserAssets.at([&id])).await?;
-    args.check(&args.transfer, &owned.assets, "transferable item")?;
-    args.check(&args.revoke, &owned.tagged_nodes, "tagged node")?;
+    args.check(&args.transfer, &[&owned.assets], "transferable item")?;
+    args.check(&args.revoke, &[&owned.tagged_nodes, &owned.without_creator], "tagged node or optional item")?;
     let plan = match args.plan(&owned) {
         Some(table) => table.render(context.terminal.style()),
         None => format!("User {user} has no nodes, keys or other items."),
@@ -61,8 +61,9 @@ pub(super) async fn run(context: &mut Context<'_>, args: Offboard) -> Result<(),
 }
 
 impl Offboard {
-    fn check(&self, ids: &[String], assets: &[UserAsset], kind: &str) -> Result<(), Error> {
-        let Some(unknown) = ids.iter().find(|id| assets.iter().all(|asset| asset.id != **id)) else { return Ok(()) };
+    fn check(&self, ids: &[String], lists: &[&Vec<UserAsset>], kind: &str) -> Result<(), Error> {
+        let is_listed = |id: &String| lists.iter().any(|list| list.iter().any(|asset| asset.id == *id));
+        let Some(unknown) = ids.iter().find(|id| !is_listed(id)) else { return Ok(()) };
         Err(Error::message(format!(
             "user {} has no {kind} {unknown:?}: use only --dry-run to list their items",
             self.user
@@ -70,19 +71,23 @@ impl Offboard {
     }
 
     /// Returns what happens to each item, or `None` if there are no items.
-    fn plan(&self, UserAssets { assets, tagged_nodes, lock_keys, .. }: &UserAssets) -> Option<Table> {
+    fn plan(&self, UserAssets { assets, tagged_nodes, without_creator, lock_keys, .. }: &UserAssets) -> Option<Table> {
         let mut table = Table::new(&["Item", "Name", "Action"]);
         for UserAsset { id, name } in assets {
             let action = if self.transfer.contains(id) { "transfer" } else { "revoke" };
             table.row([id, name, action].map(Into::into).into());
         }
-        for UserAsset { id, name } in tagged_nodes {
-            let action = if self.revoke.contains(id) { "revoke" } else { "keep (tagged; see --revoke)" };
-            table.row([id, name, action].map(Into::into).into());
+        for (list, kept) in
+            [(tagged_nodes, "keep (tagged; see --revoke)"), (without_creator, "keep (no creator; see --revoke)")]
+        {
+            for UserAsset { id, name } in list {
+                let action = if self.revoke.contains(id) { "revoke" } else { kept };
+                table.row([id, name, action].map(Into::into).into());
+            }
         }
         for key in lock_keys {
             table.row(["lock key", key, "run \"tailscale lock remove\" first"].map(Into::into).into());
         }
-        (assets.len() + tagged_nodes.len() + lock_keys.len() > 0).then_some(table)
+        (assets.len() + tagged_nodes.len() + without_creator.len() + lock_keys.len() > 0).then_some(table)
     }
 }

@@ -60,6 +60,10 @@ pub struct UserAssets {
     pub assets: Vec<UserAsset>,
     /// The tagged nodes that the user has added or used to own. They keep working unless they are listed in `revoke`.
     pub tagged_nodes: Vec<UserAsset>,
+    /// For an admin, the credentials that depend on no person, such as those from the admin socket. They keep working
+    /// unless they are listed in `revoke`.
+    #[serde(default)]
+    pub without_creator: Vec<UserAsset>,
     /// The trusted tailnet lock keys on the user's nodes, which only a signing node can remove.
     pub lock_keys: Vec<String>,
     /// Whether the policy has rules that would stop matching the user after a rename.
@@ -82,7 +86,7 @@ struct Choices {
     /// The ID of the user who receives them.
     #[schemars(with = "formats::IdOrEmpty")]
     to: String,
-    /// The IDs of the tagged nodes to delete, such as `node:7`.
+    /// The IDs of the tagged nodes and of the credentials without a creator to revoke, such as `node:7`.
     revoke: Vec<String>,
 }
 
@@ -116,6 +120,7 @@ async fn assets(Path(user): Path<String>, ReadState(view): ReadState) -> Result<
     Ok(Json(UserAssets {
         assets: render(offboarding::assets(&view, &user)),
         tagged_nodes: render(offboarding::tagged_nodes(&view, user.id)),
+        without_creator: render(offboarding::without_creator(&view, &user)),
         is_named_in_policy: renaming::breaks_policy(&view, &user),
         lock_keys: Vec::from_iter(offboarding::lock_keys(&view, user.id)),
     }))

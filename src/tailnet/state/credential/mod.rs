@@ -8,6 +8,7 @@ pub(crate) mod federation;
 pub(crate) mod key_hash;
 pub(crate) mod keys;
 pub(crate) mod oauth;
+pub(crate) mod public_issuers;
 pub(crate) mod retired_tags;
 pub(crate) mod revocation;
 pub(crate) mod role;

@@ -1,7 +1,7 @@
 //! Everything that a person owns or created, and how to transfer or revoke it.
 
 use super::issuance::Issuance;
-use super::{Person, creators, directory, invites, issuance};
+use super::{Person, creators, directory, invites, issuance, suspension};
 use crate::apply::Transaction;
 use crate::apps::tokens;
 use crate::credential::{federation, keys, oauth};
@@ -65,9 +65,21 @@ pub(super) fn owned(state: &State, user: &User) -> Vec<Asset> {
 
 /// Returns the valid credentials whose records name `user`, or whose issuance matches.
 pub(super) fn select(state: &State, user: Option<&User>, matches: &dyn Fn(&Issuance) -> bool) -> Vec<Asset> {
+    select_by_id(state, user, &|id| issuance::of(state, id).is_some_and(matches))
+}
+
+/// Returns the credentials that depend on no person, such as those from the admin socket.
+pub(super) fn without_creator(state: &State) -> Vec<Asset> {
+    let has_person = |it: &Issuance| !it.people.is_empty() || !it.operators.is_empty();
+    select_by_id(state, None, &|id| {
+        !issuance::of(state, id).is_some_and(has_person) && suspension::is_adoptable(state, id)
+    })
+}
+
+fn select_by_id(state: &State, user: Option<&User>, matches: &dyn Fn(&AssetId) -> bool) -> Vec<Asset> {
     let (person, mut all) = (user.map(|user| user.id), Vec::new());
-    let mut add = |id, name: &str, named: &[Option<UserId>]| {
-        if person.is_some() && named.contains(&person) || issuance::of(state, &id).is_some_and(matches) {
+    let mut add = |id: AssetId, name: &str, named: &[Option<UserId>]| {
+        if person.is_some() && named.contains(&person) || matches(&id) {
             all.push(Asset { id, name: name.into() });
         }
     };

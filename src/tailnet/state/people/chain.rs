@@ -2,18 +2,23 @@
 
 use super::assets::{self, Asset, AssetId};
 use super::issuance::{self, Issuance};
-use super::operators;
+use super::{operators, suspension};
 use crate::apply::{Edited, Rank, Transaction};
 use crate::credential::{console, keys};
 use crate::{
-    Actor, ApiKeyId, AuditAuthor, AuditTarget, Command, ConsoleSessionKind, Credential, Done, FederationEdit, Refused,
-    Role, State, audit,
+    Actor, ApiKeyId, AuditAuthor, AuditRecord, AuditTarget, Command, ConsoleSessionKind, Credential, Done,
+    FederationEdit, Refused, Role, State, UserId, audit, setting_names,
 };
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 /// Returns the rows of a credential and its descendants.
 pub(super) fn rows(state: &State, id: &AssetId) -> BTreeSet<String> {
-    let (mut rows, mut known) = (BTreeSet::from([id.row()]), 0);
+    with_descendants(state, BTreeSet::from([id.row()]))
+}
+
+pub(super) fn with_descendants(state: &State, mut rows: BTreeSet<String>) -> BTreeSet<String> {
+    let mut known = 0;
     // A long chain is stored in overlapping parts.
     while std::mem::replace(&mut known, rows.len()) < rows.len() {
         for (row, issuance) in state.tables.issuances.iter() {
@@ -88,34 +93,58 @@ pub(super) fn revoke_key(txn: &mut Transaction, key: ApiKeyId) -> Result<Edited,
     Ok(Edited::audited(Done::Changes(results.clone()), "apikey.expire", subject, results.join("; ")))
 }
 
-/// Links the credentials from before format 12 to those that created them, as far as the audit log still shows it.
+/// Returns the audit entry that created each credential, or that last replaced it, oldest first.
+pub(super) fn creations(state: &State) -> Vec<(AssetId, Arc<AuditRecord>)> {
+    let mut seen = BTreeSet::new();
+    let all = state.audit().filter_map(|record| Some((created_by(state, record)?, record.clone())));
+    let mut latest: Vec<_> = all.filter(|(id, _)| seen.insert(id.row())).collect();
+    latest.reverse();
+    latest
+}
+
+fn created_by(state: &State, record: &AuditRecord) -> Option<AssetId> {
+    match record.action.as_str() {
+        "logstream.create" | "logstream.update" => Some(AssetId::LogStream),
+        "scim.connect" => Some(AssetId::ScimToken(record.subject.clone())),
+        "settings.set" => {
+            let is_bucket = record.subject.split(", ").any(|key| setting_names::BACKUP_BUCKET.contains(&key));
+            is_bucket.then_some(AssetId::BackupBucket)
+        }
+        action if action.ends_with(".create") => match state.audit_facts(record.id)?.resource?.target {
+            AuditTarget::Client(id) => Some(AssetId::client(&id)),
+            AuditTarget::AuthKey(id) => Some(AssetId::AuthKey(id)),
+            AuditTarget::ApiKey(id) => Some(AssetId::ApiKey(id)),
+            AuditTarget::Webhook(id) => Some(AssetId::Webhook(id)),
+            _ => None,
+        },
+        _ => None,
+    }
+}
+
+/// Returns what a credential inherits from the actor of an audit entry, such as `API key 7`.
+pub(super) fn inherited_from(state: &State, actor: &str) -> Option<Issuance> {
+    Some(match actor.rsplit_once(' ')? {
+        ("user", id) => Issuance::default().with_person(Some(UserId(id.parse().ok()?))),
+        ("API key", id) => Issuance::below(state, AssetId::ApiKey(id.parse().ok()?)),
+        ("OAuth client" | "federated identity", id) => Issuance::below(state, AssetId::client(id)),
+        _ => return None,
+    })
+}
+
+/// Links the credentials and destinations of earlier releases to their creators, as far as the audit log still shows
+/// them.
 pub(crate) fn recover(txn: &mut Transaction) {
-    let mut creations: Vec<_> = txn.audit().filter(|it| it.action.ends_with(".create")).cloned().collect();
-    creations.sort_by_key(|record| record.id);
-    for record in creations {
-        let Some(facts) = txn.audit_facts(record.id) else { continue };
-        let id = match facts.resource.map(|resource| resource.target) {
-            Some(AuditTarget::Client(id)) => AssetId::client(&id),
-            Some(AuditTarget::AuthKey(id)) => AssetId::AuthKey(id),
-            Some(AuditTarget::ApiKey(id)) => AssetId::ApiKey(id),
-            _ => continue,
-        };
-        let issuer = match (facts.author, &record.actor) {
-            (AuditAuthor::Token { client }, _) => Some(AssetId::client(&client)),
-            (_, Some(Actor::Operator(actor))) => {
-                actor.strip_prefix("API key ").and_then(|id| id.parse().ok()).map(AssetId::ApiKey)
-            }
+    for (id, record) in creations(txn) {
+        let inherited = match (txn.audit_facts(record.id).map(|facts| facts.author), &record.actor) {
+            (Some(AuditAuthor::Token { client }), _) => Some(Issuance::below(txn, AssetId::client(&client))),
+            (_, Some(Actor::Operator(actor))) => inherited_from(txn, actor),
             _ => None,
         };
         let is_unlinked = issuance::of(txn, &id).is_none_or(|issuance| issuance.issuers.is_empty());
         // An API key would stop at once, without the notice that the others get.
-        let is_usable = |issuer: &AssetId| {
-            !matches!(id, AssetId::ApiKey(_)) || issuance::role_limit(txn, issuer) == Some(Role::Admin)
-        };
-        if let Some(issuer) =
-            issuer.filter(|it| is_unlinked && is_usable(it) && super::suspension::is_adoptable(txn, &id))
-        {
-            let inherited = Issuance::below(txn, issuer);
+        let is_usable = |it: &Issuance| !matches!(id, AssetId::ApiKey(_)) || it.role_limit(txn) == Some(Role::Admin);
+        let inherited = inherited.filter(|it| is_unlinked && is_usable(it) && suspension::is_adoptable(txn, &id));
+        if let Some(inherited) = inherited {
             issuance::edit(txn, &id, |own| {
                 own.person = own.person.or(inherited.person);
                 own.people.extend(inherited.people);

@@ -5,7 +5,10 @@
 //! infrastructure, and [`suspension`] decides when they work.
 
 use super::assets::AssetId;
-use super::{Person, admission, assets, chain, directory, edit_person, operators, person, suspension};
+use super::notice::{self, Notice};
+use super::{
+    Person, admission, assets, chain, directory, edit_person, operators, person, suspension, unknown_creators,
+};
 use crate::apply::Transaction;
 use crate::credential::console;
 use crate::table::{
@@ -53,6 +56,11 @@ pub(crate) struct Issuance {
     /// The rows of the default tailnet's credentials that this one was created with.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub operator_issuers: BTreeSet<String>,
+    /// The admins at the time of the upgrade, if the start of the chain has no recorded creator.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub possible_creators: BTreeSet<UserId>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub notice: Option<Notice>,
 }
 
 macro_rules! credentials {
@@ -129,11 +137,7 @@ pub(crate) fn adopt(txn: &mut Transaction, key: &AssetId, person: UserId) {
 
 /// Returns the highest role that the people behind a credential allow, or `None` if one of them is not admitted.
 pub(crate) fn role_limit(state: &State, id: &AssetId) -> Option<Role> {
-    let Some(issuance) = of(state, id) else { return Some(Role::Admin) };
-    if issuance.is_blocked() {
-        return None;
-    }
-    issuance.people.iter().try_fold(Role::Admin, |limit, user| Some(limit.min(issuance.role_allowed_by(state, *user)?)))
+    of(state, id).map_or(Some(Role::Admin), |issuance| issuance.role_limit(state))
 }
 
 /// Returns the person who acts through a credential.
@@ -154,7 +158,14 @@ pub fn person_behind(state: &State, credential: &Issuer) -> Option<UserId> {
 impl Issuance {
     /// Returns true if the credential is suspended regardless of its people's rights in this tailnet.
     pub(crate) fn is_blocked(&self) -> bool {
-        self.is_exposed || !self.former_operators.is_empty()
+        self.is_exposed || !self.former_operators.is_empty() || self.notice.is_some_and(|it| it.end.is_none())
+    }
+
+    pub(super) fn role_limit(&self, state: &State) -> Option<Role> {
+        if self.is_blocked() {
+            return None;
+        }
+        self.people.iter().try_fold(Role::Admin, |limit, user| Some(limit.min(self.role_allowed_by(state, *user)?)))
     }
 
     /// Returns the highest role that one of the people allows, or `None` if they are not admitted.
@@ -167,7 +178,7 @@ impl Issuance {
         }
     }
 
-    fn with_person(mut self, person: Option<UserId>) -> Self {
+    pub(super) fn with_person(mut self, person: Option<UserId>) -> Self {
         self.person = person.or(self.person);
         self.people.extend(person);
         self
@@ -179,6 +190,8 @@ impl Issuance {
         self.excused.extend(editor.excused);
         self.operators.extend(editor.operators);
         self.operator_issuers.extend(editor.operator_issuers);
+        self.possible_creators.extend(editor.possible_creators);
+        self.notice = self.notice.or(editor.notice);
         editor.issuers.into_iter().for_each(|row| self.add_issuer(row));
         self
     }
@@ -278,6 +291,16 @@ pub(crate) fn edit(txn: &mut Transaction, id: &AssetId, change: impl FnOnce(&mut
     store(txn, id, issuance);
 }
 
+/// Like [`edit`], for a change that leaves the people as they are.
+pub(super) fn edit_row(txn: &mut Transaction, row: &str, change: impl FnOnce(&mut Issuance)) {
+    let stored = txn.tables.issuances.get(row).map(|it| Issuance::clone(it)).unwrap_or_default();
+    let mut issuance = stored.clone();
+    change(&mut issuance);
+    if issuance != stored {
+        txn.put::<Issuances>(row.to_owned(), issuance);
+    }
+}
+
 /// Gives an issuance to the credentials whose own records name their creator: imported ones, and those from before
 /// format 12.
 pub(crate) fn adopt_by_creators(txn: &mut Transaction) {
@@ -302,7 +325,9 @@ pub(crate) fn reconcile(txn: &mut Transaction, command: Option<&Command>) -> Res
             store(txn, &id, issuance);
         }
         for id in reissued(txn) {
-            let issuance = of(txn, &id).cloned().unwrap_or_default().shared_with(Issuance::by_caller(txn).0);
+            let mut own = of(txn, &id).cloned().unwrap_or_default();
+            notice::follow_trust(txn, &id, &mut own);
+            let issuance = own.shared_with(Issuance::by_caller(txn).0);
             store(txn, &id, issuance);
         }
     }
@@ -386,6 +411,9 @@ fn follow_user(txn: &mut Transaction, id: UserId) -> Result<bool, Refused> {
     if is_decided && after.as_ref().is_some_and(|user| user.access.role < before.access.role) {
         mark_demoted(txn, id);
     }
+    if is_decided {
+        unknown_creators::follow_user(txn, id)?;
+    }
     let role = |user: &User| (!user.is_disabled()).then_some(user.access.role);
     let (old, new) = (role(&before), after.as_deref().and_then(role));
     if after.is_some() && new >= old {
@@ -403,6 +431,7 @@ pub(super) fn demote(txn: &mut Transaction, user: &User) -> Result<(), Refused> 
     mark_demoted(txn, user.id);
     operators::suspend(txn, user.id);
     if user.access.role == Role::Admin {
+        unknown_creators::after_leaving(txn, user.id);
         let person = person(txn, user.id);
         revoke_known(txn, user, &person)?;
     }
@@ -476,9 +505,10 @@ pub(crate) fn forget(txn: &mut Transaction, table: u8, key: &dyn Fn() -> Vec<u8>
 
 fn replace(issuance: &Issuance, from: UserId, to: UserId) -> Issuance {
     let follow = |user| if user == from { to } else { user };
-    let [people, demoted, excused] =
-        [&issuance.people, &issuance.demoted, &issuance.excused].map(|all| all.iter().copied().map(follow).collect());
-    Issuance { person: issuance.person.map(follow), people, demoted, excused, ..issuance.clone() }
+    let [people, demoted, excused, possible_creators] =
+        [&issuance.people, &issuance.demoted, &issuance.excused, &issuance.possible_creators]
+            .map(|all| all.iter().copied().map(follow).collect());
+    Issuance { person: issuance.person.map(follow), people, demoted, excused, possible_creators, ..issuance.clone() }
 }
 
 pub(super) fn transfer(txn: &mut Transaction, id: &AssetId, from: UserId, to: UserId) {
@@ -493,7 +523,8 @@ pub(super) fn transfer(txn: &mut Transaction, id: &AssetId, from: UserId, to: Us
 
 pub(crate) fn follow_merge(txn: &mut Transaction, from: UserId, into: UserId) {
     operators::follow_merge(txn, from, into);
-    for (key, issuance) in txn.tables.issuances.clone().iter().filter(|(_, it)| it.people.contains(&from)) {
+    let names_user = |it: &Issuance| it.people.contains(&from) || it.possible_creators.contains(&from);
+    for (key, issuance) in txn.tables.issuances.clone().iter().filter(|(_, it)| names_user(it)) {
         txn.put::<Issuances>(key.clone(), replace(issuance, from, into));
     }
 }

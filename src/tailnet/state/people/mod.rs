@@ -9,6 +9,7 @@
 //! | Whose credential is this? | [`issuance`] |
 //! | Does it work after they have left? | [`suspension`] |
 //! | Does it work after the operator who created it has left? | [`operators`] |
+//! | Does it work if its creator is not recorded? | `unknown_creators` |
 //! | What ends when it is revoked? | [`chain`] |
 
 pub mod access;
@@ -26,12 +27,14 @@ pub mod invites;
 pub mod issuance;
 pub mod local_user;
 pub mod moving;
+pub(crate) mod notice;
 pub mod offboarding;
 pub mod operators;
 pub mod provider_id;
 pub mod renaming;
 pub mod suspension;
 pub mod throttle;
+pub(crate) mod unknown_creators;
 
 mod merge;
 
@@ -298,7 +301,7 @@ pub(crate) fn reindex(ix: &mut Indexes, user: &UserId, old: Option<&Person>, new
 
 /// Expires the access requests and end dates that are due.
 pub(crate) fn expire(txn: &mut Transaction) -> Result<(), Refused> {
-    suspension::expire(txn);
+    notice::expire(txn)?;
     let mut expired = Vec::new();
     while let Some((_, user)) = txn.indexes.features.access_end.get_min().filter(|(end, _)| *end <= txn.now()).copied()
     {
@@ -324,6 +327,6 @@ pub(crate) fn rewind(txn: &mut Transaction, expiry: &dyn Fn(Time, Time) -> Time)
     }
     invites::rewind(txn, expiry);
     accounts::rewind(txn);
-    suspension::rewind(txn);
+    notice::rewind(txn);
     throttle::clear(txn);
 }

@@ -3,7 +3,7 @@
 use super::assets::{Asset, AssetId};
 use super::{Person, accounts, assets, creators, directory, edit_person, find, local_user, person, suspension};
 use crate::apply::{Edited, Transaction};
-use crate::{Done, Node, Owner, Refused, State, User, UserConflict, UserId, funnel_domains, people, user};
+use crate::{Done, Node, Owner, Refused, Role, State, User, UserConflict, UserId, funnel_domains, people, user};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
@@ -12,7 +12,7 @@ pub struct Offboarding {
     pub user: UserId,
     /// The new owner, and the IDs of the assets that they receive. All others are revoked.
     pub transfer: Option<(UserId, BTreeSet<String>)>,
-    /// The IDs of the [`tagged_nodes`] to delete. All others keep working.
+    /// The IDs of the [`tagged_nodes`] and of the credentials [`without_creator`] to revoke. All others keep working.
     pub revoke: BTreeSet<String>,
 }
 
@@ -32,6 +32,15 @@ pub fn tagged_nodes(state: &State, user: UserId) -> Vec<Asset> {
     creators::tagged_nodes(state, user).map(asset).collect()
 }
 
+/// Returns the credentials that depend on no person, if the user is an admin and so may have created some of them.
+pub fn without_creator(state: &State, user: &User) -> Vec<Asset> {
+    if user.access.role != Role::Admin || !state.has_current_rules() {
+        return Vec::new();
+    }
+    let own: BTreeSet<_> = assets::owned(state, user).iter().map(|asset| asset.id.row()).collect();
+    assets::without_creator(state).into_iter().filter(|asset| !own.contains(&asset.id.row())).collect()
+}
+
 /// Returns the trusted tailnet lock keys on a user's nodes. Only a signing node can remove them.
 pub fn lock_keys(state: &State, user: UserId) -> BTreeSet<String> {
     let is_trusted = |key: &_| state.lock_log().is_some_and(|log| log.keys().any(|trusted| trusted.public == *key));
@@ -49,12 +58,12 @@ impl Offboarding {
     pub(crate) fn apply(&self, txn: &mut Transaction) -> Result<Edited, Refused> {
         let user = find(txn, self.user)?;
         let (mut assets, mut tagged) = (assets(txn, &user), tagged_nodes(txn, user.id));
-        let lock_keys = lock_keys(txn, user.id);
+        let (mut unowned, lock_keys) = (without_creator(txn, &user), lock_keys(txn, user.id));
         txn.offboarded = Some(user.id);
         user::set_disabled(txn, user.id, true)?;
         let mut results = self.transfer(txn, &user, &mut assets)?;
         for id in &self.revoke {
-            assets.push(take(&mut tagged, id, &user)?);
+            assets.push(take(&mut unowned, id, &user).or_else(|_| take(&mut tagged, id, &user))?);
         }
         for Asset { id, name } in assets {
             id.revoke(txn)?;

@@ -5,13 +5,14 @@
 
 use super::assets::{self, Asset, AssetId};
 use super::issuance::{self, Issuance};
+use super::notice::{self, Doubt};
 use super::{chain, suspension};
 use crate::apply::Transaction;
 use crate::credential::console;
 use crate::table::Issuances;
 #[allow(clippy::disallowed_types, reason = "operators act in every tailnet")]
 use crate::tailnets::AcrossTailnets;
-use crate::{Credential, Done, Outcome, Role, State, UserId, tailnets};
+use crate::{Actor, Credential, Done, Outcome, Role, State, UserId, tailnets};
 use std::collections::BTreeSet;
 
 /// The people behind a credential of the default tailnet, and the rows of its chain.
@@ -38,7 +39,8 @@ pub(crate) fn record(txn: &mut Transaction, client: &str, operators: &Operators)
     issuance::edit(txn, &AssetId::client(client), |issuance| operators.add_to(issuance));
 }
 
-/// Forgets the operators in an export, because their IDs mean other users and keys in another cluster.
+/// Forgets the operators in an export, because their IDs mean other users and keys in another cluster. Nothing
+/// then follows the rights of those people, so their credentials get notice.
 pub(crate) fn forget(txn: &mut Transaction) {
     for (row, stored) in txn.tables.issuances.clone().iter() {
         let (operators, operator_issuers) = Default::default();
@@ -46,7 +48,36 @@ pub(crate) fn forget(txn: &mut Transaction) {
         if issuance != **stored {
             txn.put::<Issuances>(row.clone(), issuance);
         }
+        if !stored.operators.is_empty() {
+            notice::give(txn, row, Doubt::UnknownOperator);
+        }
     }
+}
+
+/// Finds the operators behind the credentials of earlier releases in the hosted tailnets' audit logs.
+pub(crate) fn recover(root: &mut Transaction) {
+    if !root.has_hosted() {
+        return;
+    }
+    let default = State::clone(root);
+    let is_operator =
+        |id: &UserId| default.user(*id).is_some_and(|it| !it.is_disabled() && it.access.role == Role::Admin);
+    tailnets::apply::for_each(root, &mut |txn| {
+        for (id, record) in chain::creations(txn) {
+            let Some(Actor::Operator(actor)) = &record.actor else { continue };
+            let creator = actor.strip_prefix("cluster operator ").and_then(|it| chain::inherited_from(&default, it));
+            let Some(creator) = creator.filter(|_| suspension::is_adoptable(txn, &id)) else { continue };
+            let has_left = creator.notice.is_some() || !creator.people.iter().all(is_operator);
+            let operators = Operators { people: creator.people, issuers: creator.issuers };
+            for row in chain::rows(txn, &id) {
+                issuance::edit_row(txn, &row, |issuance| operators.add_to(issuance));
+                if has_left {
+                    notice::give(txn, &row, Doubt::UnknownOperator);
+                }
+            }
+        }
+        Ok(Done::Nothing)
+    });
 }
 
 /// Keeps an export from undoing the suspension of operators' credentials.
@@ -142,7 +173,7 @@ fn edit_where(root: &mut Transaction, matches: &dyn Fn(&Issuance) -> bool, chang
 }
 
 /// Revokes the blocked links, which cannot be adopted, and closes the blocked sessions.
-fn end_blocked(txn: &mut Transaction) -> Outcome {
+pub(super) fn end_blocked(txn: &mut Transaction) -> Outcome {
     for Asset { id: asset, .. } in assets::select(txn, None, &Issuance::is_blocked) {
         match asset {
             AssetId::Invitation(_) => _ = asset.revoke(txn)?,

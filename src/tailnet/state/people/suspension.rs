@@ -14,12 +14,13 @@ use crate::table::{
 };
 use crate::{
     Done, Expiry, Missing, Node, Owner, Refused, Role, SecretHash, State, Time, User, UserConflict, UserId, node,
+    setting_names,
 };
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-/// How long the credentials of people who left before the upgrade keep working.
+/// How long the credentials of people who left before the upgrade keep working, and those that were given notice.
 pub const HANDOVER: Duration = Duration::from_secs(14 * 24 * 60 * 60);
 
 /// A credential that needs an admin's decision.
@@ -85,7 +86,7 @@ pub fn is_adoptable(state: &State, id: &AssetId) -> bool {
         AssetId::Webhook(id) => state.tables.webhooks.contains_key(id),
         AssetId::ScimToken(domain) => directory::all(state).any(|(it, found)| it == domain && found.token.is_some()),
         AssetId::LogStream => state.log_stream().is_some(),
-        AssetId::BackupBucket => issuance::of(state, id).is_some(),
+        AssetId::BackupBucket => setting_names::BACKUP_BUCKET.iter().any(|key| state.stored_setting(key).is_some()),
         _ => false,
     }
 }
@@ -105,14 +106,17 @@ pub fn depending_on(state: &State, user: &User) -> Vec<Asset> {
 /// Returns the credentials that are suspended, or will be at the end of the handover.
 pub fn orphans(state: &State) -> Vec<Orphan> {
     let is_affected = |it: &Issuance| {
-        it.is_blocked() || it.people.iter().any(|user| it.role_allowed_by(state, *user) != Some(Role::Admin))
+        it.is_blocked()
+            || it.notice.is_some()
+            || it.people.iter().any(|user| it.role_allowed_by(state, *user) != Some(Role::Admin))
     };
     if !state.has_current_rules() || !state.tables.issuances.values().any(|it| is_affected(it)) {
         return Vec::new();
     }
     let describe = |asset: Asset| {
         let issuance = issuance::of(state, &asset.id).filter(|_| is_adoptable(state, &asset.id))?;
-        let reason = match leavers(state, &asset.id, issuance).next() {
+        let leaver = leavers(state, &asset.id, issuance).next();
+        let reason = match leaver {
             Some(id) => match (state.user(id), admission::of(state, id)) {
                 (None, _) => format!("user {id} was deleted"),
                 (Some(user), Ok(_)) => format!("{} is no longer an admin", user.name),
@@ -123,11 +127,14 @@ pub fn orphans(state: &State) -> Vec<Orphan> {
                 "the credential or account that configured it was revoked or reset".into()
             }
             None if issuance.is_exposed => "its creator's account was reset".into(),
-            None => return None,
+            None => issuance.notice?.doubt.to_string(),
         };
-        // API keys have always stopped with their people.
-        let works = !is_suspended(state, &asset.id) && !matches!(asset.id, AssetId::ApiKey(_));
-        Some(Orphan { works_until: handover_end(state).filter(|_| works), asset, reason })
+        let end = match leaver {
+            // API keys have always stopped with their people.
+            Some(_) => handover_end(state).filter(|_| !matches!(asset.id, AssetId::ApiKey(_))),
+            None => issuance.notice.and_then(|notice| notice.end),
+        };
+        Some(Orphan { works_until: end.filter(|_| !is_suspended(state, &asset.id)), asset, reason })
     };
     assets::select(state, None, &is_affected).into_iter().filter_map(describe).collect()
 }
@@ -214,7 +221,7 @@ impl Adoption {
     }
 }
 
-/// Returns when the credentials of people who left before the upgrade stop working.
+/// Returns when the credentials of people who left before the upgrade stop working, or when the next notice ends.
 pub fn handover_end(state: &State) -> Option<Time> {
     state.tables.handover.get(&()).map(|end| **end)
 }
@@ -261,16 +268,4 @@ pub(super) fn follow_user(txn: &mut Transaction, id: UserId) -> Result<(), Refus
         txn.put::<Issuances>(row.clone(), Issuance { excused, ..Issuance::clone(issuance) });
     }
     Ok(())
-}
-
-pub(super) fn expire(txn: &mut Transaction) {
-    if handover_end(txn).is_some_and(|end| end <= txn.now()) {
-        txn.delete::<Handover>(&());
-    }
-}
-
-pub(super) fn rewind(txn: &mut Transaction) {
-    if let Some(end) = handover_end(txn) {
-        txn.put::<Handover>((), end.min(txn.now() + HANDOVER));
-    }
 }

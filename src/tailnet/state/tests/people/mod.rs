@@ -13,6 +13,7 @@ mod provisioning;
 mod secrets;
 mod signing_in;
 mod temporary_access;
+mod unknown_creators;
 
 use super::*;
 use quorumscale_state::people::access::AccessEdit;

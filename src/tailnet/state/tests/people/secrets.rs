@@ -167,7 +167,7 @@ fn upgrade_gives_notice_before_it_suspends_a_leavers_credentials() {
         let comeback = Command::SetUserDisabled { user: BOB, disabled: false };
         assert_refused(world.run_as(with_token(&world, &clients[1]), comeback), "rights back");
         advance(&mut world, suspension::HANDOVER.as_secs());
-        assert_eq!(working(&world, &clients), [false, false, false, !has_issuances]);
+        assert_eq!(working(&world, &clients), [false; 4]);
     }
 }
 

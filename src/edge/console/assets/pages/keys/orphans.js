@@ -25,7 +25,7 @@ export function orphans(app) {
       {
         title: "Credentials to adopt",
         description:
-          "Someone who has left may know these secrets. Adopt the ones that you need, and delete the others.",
+          "Someone without a right to these credentials may be able to use them. Adopt the ones that you need, and delete the others.",
         manual: "guides/accounts#adopt-a-leavers-credentials",
       },
       pagedTable(["Credential", "Reason", "Status", "Actions"], rows, ""),

@@ -44,7 +44,7 @@ async function otherUser(user, label) {
 
 /** @param {User} user */
 export async function offboardUser(user) {
-  const { assets, taggedNodes, lockKeys } = await get(`/user/${user.id}/assets`);
+  const { assets, taggedNodes, withoutCreator, lockKeys } = await get(`/user/${user.id}/assets`);
   /** @type {(items: Asset[], values: Record<string, string>, choice: string) => string[]} */
   const chosen = (items, values, choice) => items.map(({ id }) => id).filter((id) => values[id] === choice);
   /** @type {import("../../ui/form.js").Fields} */
@@ -58,6 +58,12 @@ export async function offboardUser(user) {
     ...taggedNodes.map(({ id, name }) => ({
       name: id,
       label: `Tagged machine ${name}`,
+      type: "segmented",
+      options: ["Keep", "Revoke"],
+    })),
+    ...withoutCreator.map(({ id, name }) => ({
+      name: id,
+      label: `${assetLabel({ id, name })}, whose creator is not recorded`,
       type: "segmented",
       options: ["Keep", "Revoke"],
     })),
@@ -78,7 +84,8 @@ export async function offboardUser(user) {
   ];
   /** @param {Record<string, string>} values */
   const submit = async (values) => {
-    const [transfer, revoke] = [chosen(assets, values, "Transfer"), chosen(taggedNodes, values, "Revoke")];
+    const transfer = chosen(assets, values, "Transfer");
+    const revoke = chosen([...taggedNodes, ...withoutCreator], values, "Revoke");
     await request("POST", `/user/${user.id}/offboard`, { transfer, to: values.to, revoke });
     notify(`Offboarded ${user.name}.`);
   };

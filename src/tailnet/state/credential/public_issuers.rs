@@ -1,7 +1,6 @@
 //! Issuers at which anyone can get a token with any audience, so that only a rule for the owner keeps others out.
 
-use crate::error::OperationError;
-use quorumscale_state::TrustRules;
+use crate::TrustRules;
 
 struct PublicIssuer {
     url: &'static str,
@@ -49,19 +48,20 @@ const PUBLIC_ISSUERS: [PublicIssuer; 5] = [
     },
 ];
 
-/// Rejects rules that would accept the tokens of other customers of a public issuer.
-pub(super) fn check_owner(trust: &TrustRules) -> Result<(), OperationError> {
-    let url = trust.issuer.trim_end_matches('/');
-    let Some(issuer) = PUBLIC_ISSUERS.iter().find(|it| it.url.eq_ignore_ascii_case(url)) else { return Ok(()) };
-    if issuer.pins_owner("sub", &trust.subject)
-        || trust.claims.iter().any(|(claim, pattern)| issuer.pins_owner(claim, pattern))
-    {
-        return Ok(());
+impl TrustRules {
+    /// Returns the reason and the fix if these rules accept the tokens of other customers of a public issuer.
+    pub fn owner_problem(&self) -> Option<String> {
+        let url = self.issuer.trim_end_matches('/');
+        let issuer = PUBLIC_ISSUERS.iter().find(|it| it.url.eq_ignore_ascii_case(url))?;
+        let names_owner = issuer.pins_owner("sub", &self.subject)
+            || self.claims.iter().any(|(claim, pattern)| issuer.pins_owner(claim, pattern));
+        (!names_owner).then(|| {
+            format!(
+                "anyone can get a token from {url}, and neither the subject {:?} nor a claim rule names its owner: use {}",
+                self.subject, issuer.example
+            )
+        })
     }
-    Err(OperationError::bad_request(format!(
-        "anyone can get a token from {url}, and neither the subject {:?} nor a claim rule names its owner: use {}",
-        trust.subject, issuer.example
-    )))
 }
 
 impl PublicIssuer {
@@ -109,7 +109,7 @@ mod tests {
         ] {
             let claims = rule.split_once('=').into_iter().map(|(name, it)| (name.to_owned(), it.to_owned())).collect();
             let trust = TrustRules { issuer: issuer.into(), subject: subject.into(), audience: String::new(), claims };
-            assert_eq!(check_owner(&trust).is_ok(), is_accepted, "{trust:?}");
+            assert_eq!(trust.owner_problem().is_none(), is_accepted, "{trust:?}");
         }
     }
 }

@@ -1,0 +1,89 @@
+//! Suspends a credential after a period of notice, if it is only possible that someone has it without a right to it.
+//!
+//! Suspending it at once would stop a tailnet's automation on a guess. Adopting it ends the notice, and so does
+//! correcting the rules of a federated identity.
+
+use super::assets::AssetId;
+use super::issuance::{self, Issuance};
+use super::{operators, suspension};
+use crate::apply::Transaction;
+use crate::table::Handover;
+use crate::{Refused, State, Time};
+use serde::{Deserialize, Serialize};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Notice {
+    pub doubt: Doubt,
+    /// When the credential stops working, or `None` if it has.
+    pub end: Option<Time>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, strum::Display)]
+pub(crate) enum Doubt {
+    #[strum(to_string = "its creator is not recorded, and an admin who may have created it has left")]
+    UnknownCreator,
+    #[strum(to_string = "the cluster operator who created it may have left")]
+    UnknownOperator,
+    #[strum(to_string = "its rules admit anyone, so update them to name the owner")]
+    OpenTrust,
+}
+
+/// Starts the notice of the credential in a row, unless it has one.
+pub(super) fn give(txn: &mut Transaction, row: &str, doubt: Doubt) {
+    let end = txn.now() + suspension::HANDOVER;
+    issuance::edit_row(txn, row, |issuance| _ = issuance.notice.get_or_insert(Notice { doubt, end: Some(end) }));
+    if suspension::handover_end(txn).is_none() {
+        txn.put::<Handover>((), end);
+    }
+}
+
+/// Gives notice to the federated identities that an earlier release accepted although they admit anyone.
+pub(crate) fn give_to_open_identities(txn: &mut Transaction) {
+    let open = txn.federated_identities().filter(|it| it.trust.owner_problem().is_some());
+    for id in open.map(|it| AssetId::FederatedIdentity(it.id.clone())).collect::<Vec<_>>() {
+        give(txn, &id.row(), Doubt::OpenTrust);
+    }
+}
+
+/// Ends the notice of a federated identity whose rules no longer admit anyone.
+pub(super) fn follow_trust(state: &State, id: &AssetId, issuance: &mut Issuance) {
+    if let AssetId::FederatedIdentity(id) = id
+        && state.federated_identity(id).is_some_and(|it| it.trust.owner_problem().is_none())
+    {
+        issuance.notice = issuance.notice.filter(|it| it.doubt != Doubt::OpenTrust);
+    }
+}
+
+/// Ends the handover, and suspends the credentials whose notice is over. The next notice to end sets the timer again.
+pub(super) fn expire(txn: &mut Transaction) -> Result<(), Refused> {
+    let now = txn.now();
+    if suspension::handover_end(txn).is_none_or(|end| now < end) {
+        return Ok(());
+    }
+    edit_all(txn, &|issuance| {
+        issuance.excused.clear();
+        issuance.notice = issuance.notice.map(|it| Notice { end: it.end.filter(|end| now < *end), ..it });
+    });
+    let next = txn.tables.issuances.values().filter_map(|it| it.notice?.end).min();
+    match next {
+        Some(next) => txn.put::<Handover>((), next),
+        None => txn.delete::<Handover>(&()),
+    }
+    operators::end_blocked(txn).map(drop)
+}
+
+/// Adjusts the deadlines after cluster time was moved back.
+pub(super) fn rewind(txn: &mut Transaction) {
+    let Some(end) = suspension::handover_end(txn) else { return };
+    let latest = txn.now() + suspension::HANDOVER;
+    txn.put::<Handover>((), end.min(latest));
+    edit_all(txn, &|issuance| {
+        issuance.notice = issuance.notice.map(|it| Notice { end: it.end.map(|end| end.min(latest)), ..it });
+    });
+}
+
+fn edit_all(txn: &mut Transaction, change: &dyn Fn(&mut Issuance)) {
+    for (row, _) in txn.tables.issuances.clone().iter() {
+        issuance::edit_row(txn, row, change);
+    }
+}

@@ -1,0 +1,58 @@
+//! Handles the credentials of earlier releases whose creator neither their records nor the audit log name.
+//!
+//! Any of the admins at the time of the upgrade may have created one, so it gets [`notice`] when one of them leaves.
+
+use super::issuance::{self, Issuance};
+use super::notice::{self, Doubt};
+use super::{assets, chain, directory, suspension};
+use crate::apply::Transaction;
+use crate::{Actor, Refused, Role, UserConflict, UserId};
+use std::collections::BTreeSet;
+
+/// Records the admins as the possible creators of those credentials, and of everything that was created with them.
+pub(crate) fn presume(txn: &mut Transaction) {
+    // The person who opened a sign-in link is recorded only with its session, which is gone.
+    let names_creator = |actor: &Actor| !actor.to_string().contains("console session ");
+    let creations = chain::creations(txn).into_iter();
+    let recorded: BTreeSet<String> = creations
+        .filter(|(_, record)| record.actor.as_ref().is_some_and(names_creator))
+        .map(|(id, _)| id.row())
+        .collect();
+    let unknown: BTreeSet<String> = assets::without_creator(txn)
+        .into_iter()
+        .filter(|asset| issuance::of(txn, &asset.id).is_none_or(|it| it.issuers.is_empty()))
+        .map(|asset| asset.id.row())
+        .filter(|row| !recorded.contains(row))
+        .collect();
+    let present = txn.users().map(|user| (user.id, user.access.role));
+    let deleted = directory::deleted::all(txn).map(|(_, it, _)| (it.user.id, it.user.access.role));
+    let admins: BTreeSet<UserId> =
+        present.chain(deleted).filter(|(_, role)| *role == Role::Admin).map(|(id, _)| id).collect();
+    let has_leaver = admins.iter().any(|id| txn.user(*id).is_none_or(|user| user.is_disabled()));
+    for row in chain::with_descendants(txn, unknown) {
+        issuance::edit_row(txn, &row, |issuance| issuance.possible_creators.clone_from(&admins));
+        if has_leaver {
+            notice::give(txn, &row, Doubt::UnknownCreator);
+        }
+    }
+}
+
+/// Gives notice when an admin leaves, and keeps them from using that time to get their rights back.
+pub(super) fn follow_user(txn: &mut Transaction, id: UserId) -> Result<(), Refused> {
+    let (old, new) = suspension::rights(txn, id);
+    if old == Some(Role::Admin) && new < old {
+        after_leaving(txn, id);
+    } else if new > old {
+        let caller = Issuance::by_caller(txn).0;
+        if caller.notice.is_some() && caller.possible_creators.contains(&id) {
+            return Err(UserConflict::OwnComeback(id).into());
+        }
+    }
+    Ok(())
+}
+
+pub(super) fn after_leaving(txn: &mut Transaction, admin: UserId) {
+    for (row, _) in txn.tables.issuances.clone().iter().filter(|(_, it)| it.possible_creators.contains(&admin)) {
+        notice::give(txn, row, Doubt::UnknownCreator);
+    }
+}

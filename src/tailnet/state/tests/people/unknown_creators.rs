@@ -1,0 +1,204 @@
+//! Tests the credentials whose creator an earlier release did not record, or that another cluster's operator created.
+
+use super::*;
+use crate::lifecycle::{ACME, acme, host, write};
+use quorumscale_state::people::assets::AssetId;
+use quorumscale_state::tailnets::{PackedTailnet, TailnetEdit};
+
+const NOTICE: u64 = suspension::HANDOVER.as_secs();
+
+fn with_admin_bob(format: u32) -> World {
+    let mut world = World::with_format(settings(), format);
+    set_role(&mut world, BOB, Role::Admin);
+    world
+}
+
+fn upgrade(world: &mut World) {
+    world.format = COMMAND_FORMAT;
+    world.tick();
+}
+
+fn disable(user: UserId, disabled: bool) -> Command {
+    Command::SetUserDisabled { user, disabled }
+}
+
+fn new_key(prefix: &str) -> Command {
+    let (prefix, hash, owner) = (prefix.to_owned(), SecretHash::of("secret"), String::new());
+    Command::CreateApiKey { owner, prefix, hash, expiration: None, role: Role::Admin, user: None }
+}
+
+/// Runs a command that the audit log attributes to `actor`.
+fn audited(world: &mut World, actor: &str, envelope: Envelope) {
+    let origin = Some(Origin { actor: Some(Actor::Operator(actor.into())), ..Origin::new(actor, "192.0.2.1") });
+    let proposal = Proposal { origin, ..world.proposal(envelope) };
+    world.apply(&proposal).unwrap();
+}
+
+/// Stores the rows of the commands that [`write`] has applied.
+fn store_rows(world: &mut World) {
+    world.rows = world.state.rows().map(|row| (row.key, row.value.unwrap())).collect();
+}
+
+fn deadlines(state: &State) -> Vec<Option<Time>> {
+    suspension::orphans(state).iter().map(|orphan| orphan.works_until).collect()
+}
+
+#[test]
+fn any_admins_departure_suspends_unattributed_credentials_after_notice() {
+    let endings: [fn(&mut World); 5] = [
+        |world| _ = world.ok(disable(BOB, true)),
+        |world| _ = world.ok(Command::DeleteUser { id: BOB }),
+        |world| set_role(world, BOB, Role::Auditor),
+        |world| _ = offboard(world, BOB, &[]).unwrap(),
+        |world| _ = edit(world, PeopleEdit::Merge { from: BOB, into: ALICE }).unwrap(),
+    ];
+    for (number, end) in endings.into_iter().enumerate() {
+        let mut world = with_admin_bob(PREVIOUS_FORMAT);
+        let unknown = api_key(&mut world, None, "");
+        let (older, adopted) = (oauth_client(&mut world, unknown), api_key(&mut world, None, ""));
+        request(&mut world, Caller::default(), new_key("socket")).unwrap();
+        let from_socket = world.state.api_key_by_prefix("socket").unwrap().id;
+        upgrade(&mut world);
+        let newer = oauth_client(&mut world, unknown);
+        advance(&mut world, 2 * NOTICE);
+        assert_eq!(deadlines(&world.state), [], "ending {number}");
+
+        end(&mut world);
+        let deadline = world.state.clock() + suspension::HANDOVER;
+        assert_eq!(deadlines(&world.state), [Some(deadline); 4], "ending {number}");
+        adopt(&mut world, &format!("api-key:{adopted}")).unwrap();
+        for (seconds, expected) in [(NOTICE - HOUR, true), (HOUR, false)] {
+            advance(&mut world, seconds);
+            let working = [works(&world, unknown), client_works(&world, &older), client_works(&world, &newer)];
+            assert_eq!(working, [expected; 3], "ending {number}");
+            assert!(works(&world, adopted) && works(&world, from_socket), "ending {number}");
+        }
+        assert_eq!(deadlines(&world.state), [None; 3], "ending {number}");
+    }
+}
+
+#[test]
+fn admin_who_left_before_the_upgrade_cannot_use_the_notice_to_return() {
+    let mut world = with_admin_bob(PREVIOUS_FORMAT);
+    let key = api_key(&mut world, None, "");
+    world.ok(disable(BOB, true));
+    upgrade(&mut world);
+    assert_refused(world.run_as(through(Some(key)), disable(BOB, false)), "rights back");
+    advance(&mut world, NOTICE);
+    assert!(!works(&world, key));
+}
+
+#[test]
+fn later_notice_does_not_revive_the_credentials_of_the_handover() {
+    let mut world = with_admin_bob(PREVIOUS_FORMAT);
+    let bobs_key = api_key(&mut world, None, "bob");
+    let (client, unknown) = (oauth_client(&mut world, bobs_key), api_key(&mut world, None, ""));
+    set_role(&mut world, BOB, Role::Member);
+    set_role(&mut world, ALICE, Role::Admin);
+    upgrade(&mut world);
+    advance(&mut world, NOTICE / 2);
+    world.ok(disable(ALICE, true));
+    for expected in [[false, true], [false, false]] {
+        advance(&mut world, NOTICE / 2);
+        assert_eq!([client_works(&world, &client), works(&world, unknown)], expected);
+    }
+}
+
+#[test]
+fn upgrade_finds_the_creators_of_destinations_in_the_audit_log() {
+    for actor in ["user 2", "API key 1"] {
+        let mut world = with_admin_bob(PREVIOUS_FORMAT);
+        api_key(&mut world, None, "bob");
+        let stream = Command::EditLogStream { edit: crate::log_stream::config("https://logs.example.com") };
+        for command in [stream, store_setting(&world, "cluster.backup.s3.url", "s3://backups")] {
+            audited(&mut world, actor, command.into());
+        }
+        upgrade(&mut world);
+        for disabled in [false, true] {
+            world.ok(disable(BOB, disabled));
+            let ids = [AssetId::LogStream, AssetId::BackupBucket];
+            assert_eq!(ids.map(|id| suspension::is_suspended(&world.state, &id)), [disabled; 2], "{actor}");
+        }
+    }
+}
+
+fn hosted_key_works(world: &World) -> bool {
+    let key = acme(world).api_key_by_prefix("hosted").unwrap().id;
+    Credential::ApiKey(key, Role::Admin).is_valid(acme(world), world.now)
+}
+
+#[test]
+fn upgrade_finds_the_operators_behind_hosted_credentials() {
+    for has_left_before in [false, true] {
+        let mut world = with_admin_bob(PREVIOUS_FORMAT);
+        host(&mut world);
+        store_rows(&mut world);
+        audited(&mut world, "cluster operator user 2", Envelope { tailnet: ACME, ..new_key("hosted").into() });
+        world.ok(disable(BOB, has_left_before));
+        upgrade(&mut world);
+        assert!(hosted_key_works(&world));
+        if has_left_before {
+            advance(&mut world, NOTICE);
+        } else {
+            world.ok(disable(BOB, true));
+        }
+        assert!(!hosted_key_works(&world), "{has_left_before}");
+    }
+}
+
+#[test]
+fn operators_credential_needs_adoption_in_another_cluster() {
+    let (mut old, mut young) = (with_admin_bob(COMMAND_FORMAT), World::new());
+    let own = Credential::ApiKey(api_key(&mut old, None, "bob"), Role::Admin);
+    host(&mut old);
+    write(&mut old, ACME, Envelope { caller: Caller::operator(Some(own)), ..new_key("hosted").into() }).unwrap();
+    let (content, sealed_key) = (PackedTailnet::of(acme(&old)), String::new());
+    let import = TailnetEdit::Import { content, sealed_key, name: None, replace: false };
+    write(&mut young, TailnetId::DEFAULT, Command::Tailnet(import)).unwrap();
+    store_rows(&mut young);
+    assert!(hosted_key_works(&young) && deadlines(acme(&young)).len() == 1);
+    advance(&mut young, NOTICE + HOUR);
+    assert!(!hosted_key_works(&young));
+}
+
+#[test]
+fn identity_that_admits_anyone_works_only_for_a_notice() {
+    let trust = |subject: &str| TrustRules {
+        issuer: "https://token.actions.githubusercontent.com".into(),
+        subject: subject.into(),
+        audience: "tailnet".into(),
+        claims: BTreeMap::new(),
+    };
+    let settings_of_identity =
+        || OauthSettings { scopes: BTreeSet::new(), tags: BTreeSet::new(), description: String::new() };
+    let mut world = World::with_format(settings(), PREVIOUS_FORMAT);
+    for (id, subject) in [("fed-open", "repo:*"), ("fed-own", "repo:acme/*")] {
+        let edit = FederationEdit::Create { trust: trust(subject), settings: settings_of_identity(), creator: None };
+        world.ok(Command::EditFederatedIdentity { id: id.into(), edit });
+    }
+    let suspended =
+        |world: &World| ["fed-open", "fed-own"].map(|id| suspension::is_suspended(&world.state, &AssetId::client(id)));
+    upgrade(&mut world);
+    assert_eq!((suspended(&world), deadlines(&world.state).len()), ([false, false], 1));
+    advance(&mut world, NOTICE);
+    for (subject, is_suspended) in [("repo:a*", true), ("repo:acme/*", false)] {
+        let edit = FederationEdit::Update { trust: trust(subject), settings: settings_of_identity() };
+        world.ok(Command::EditFederatedIdentity { id: "fed-open".into(), edit });
+        assert_eq!(suspended(&world), [is_suspended, false], "{subject}");
+    }
+}
+
+#[test]
+fn offboarding_an_admin_offers_the_credentials_without_a_creator() {
+    let mut world = with_admin_bob(COMMAND_FORMAT);
+    let keys = ["", "", "alice"].map(|owner| api_key(&mut world, None, owner));
+    let listed = |world: &World, user| {
+        let assets = offboarding::without_creator(&world.state, world.state.user(user).unwrap());
+        assets.iter().map(|asset| asset.id.to_string()).collect::<Vec<_>>()
+    };
+    assert_eq!(listed(&world, BOB), ["api-key:1", "api-key:2"]);
+    assert!(listed(&world, ALICE).is_empty());
+    assert_refused(offboard(&mut world, BOB, &["api-key:3"]), "api-key:3");
+    offboard(&mut world, BOB, &["api-key:1"]).unwrap();
+    assert_eq!(keys.map(|key| works(&world, key)), [false, true, true]);
+}
