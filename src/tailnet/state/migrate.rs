@@ -7,7 +7,9 @@
 use crate::apply::Transaction;
 use crate::credential::console;
 use crate::people::assets::AssetId;
-use crate::people::{assets, chain, identity, issuance, notice, operators, suspension, unknown_creators};
+use crate::people::{
+    assets, chain, deleted_logins, identity, issuance, notice, operators, suspension, unknown_creators,
+};
 use crate::table::{ApiKeyOwners, AuthKeyCreators, ClockTable, DnsRecords, DnsTable};
 use crate::{
     ApiKeyId, AuthKeyId, ConsoleSession, Done, ManagedDns, Origin, PREVIOUS_FORMAT, Proposal, Refused, State, audit,
@@ -38,6 +40,7 @@ pub(crate) fn convert(txn: &mut Transaction, from: u32) {
         unknown_creators::presume(txn);
         assets::mark_listed(txn);
         suspension::begin_handover(txn);
+        deleted_logins::record_trash(txn);
         split_dns_row(txn);
         end_sessions_without_issuer(txn);
         crate::policy_names::follow::convert(txn);

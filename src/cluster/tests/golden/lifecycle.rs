@@ -54,6 +54,7 @@ fn with_rare_rows(state: &State) -> State {
         ("supplied_keys", b"0123456789ab".into(), true.into()),
         ("app_former_users", b"leaver".into(), serde_json::json!([former_user])),
         ("pending_links", Vec::new(), Value::Null),
+        ("deleted_logins", b"0123456789abcdef".into(), Value::Null),
         ("handover", Vec::new(), i64::MAX.into()),
         ("api_key_owners", state.api_keys().next().unwrap().id.0.to_be_bytes().into(), user.clone()),
         ("auth_key_creators", state.pre_auth_keys().next().unwrap().id.0.to_be_bytes().into(), user),

@@ -8,8 +8,8 @@ use super::addresses::{Addresses, Provider};
 use super::admission::Inherited;
 use super::directory::{Directory, DirectoryUser, LinkBy};
 use super::{
-    Person, accounts, all, assets, directory, edit_person, find, invites, local_user, merge, moving, person,
-    provider_id,
+    Person, accounts, all, assets, deleted_logins, directory, edit_person, find, invites, local_user, merge, moving,
+    person, provider_id,
 };
 use crate::apply::Transaction;
 use crate::table::{PendingLinks, RefreshTokens, Users};
@@ -44,8 +44,11 @@ pub(crate) fn log_in(txn: &mut Transaction, login: &ProviderUser, providers: &[P
             || vouched.iter().any(|address| user.has_label(address))
             || record.is_some_and(|record| evidence(txn, record, id, &vouched).is_some())
     };
-    let inherited =
-        txn.user_by_provider_id(id).map_or_else(|| Inherited::from(txn, &is_same), |_| Inherited::default());
+    let mut inherited = Inherited::default();
+    if txn.user_by_provider_id(id).is_none() {
+        inherited = Inherited::from(txn, &is_same);
+        inherited.needs_approval |= deleted_logins::include(txn, id, &vouched);
+    }
     let (mut profile, old_name) = (login.clone(), txn.user_by_provider_id(id).map(|user| user.name.clone()));
     // Releases before 0.5.0 settled the addresses before they logged the command, which then has no providers.
     if !providers.is_empty() {

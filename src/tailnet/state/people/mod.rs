@@ -19,6 +19,7 @@ pub mod admission;
 pub mod assets;
 pub mod chain;
 pub mod creators;
+pub(crate) mod deleted_logins;
 pub mod directory;
 pub mod end_date;
 pub(crate) mod guests;
@@ -250,6 +251,7 @@ pub(crate) fn reconcile(txn: &mut Transaction, command: Option<&Command>, done: 
         }
     }
     for id in txn.touched_users() {
+        deleted_logins::follow_user(txn, id);
         match find(txn, id) {
             Ok(user) => follow_user(txn, &user),
             Err(_) => forget_user(txn, id),

@@ -29,7 +29,7 @@ use super::{
     UserApproval, UserInvites, Users, VirtualIpTable, WakeAddresses, WebhookAlerts, WebhookAttempts, WebhookEvents,
     WebhookQueues, Webhooks, Withdrawals,
 };
-use super::{AllowListTable, Confirmations, CopyStatusTable, GenerationTable, UpgradeTable};
+use super::{AllowListTable, Confirmations, CopyStatusTable, DeletedLogins, GenerationTable, UpgradeTable};
 use super::{AppFormerUsers, AppRecords, AppTokens, Apps, LoginNames, Managed, PolicyNames, SuppliedKeys};
 use crate::{
     ApiKeyId, AuditTarget as Target, AuthKeyId, ConsoleSessionKind, NodeId, Owner, UserId, apps, audit, funnel_domains,
@@ -135,6 +135,7 @@ declare! {
         refers(Parent::User, Handled, |_, it| vec![it.user]),
         names_user(Stays, |it| it.inviter.as_mut()),
     ];
+    DeletedLogins: Counted, Portable, unaudited(), [];
     PendingLinks: Exempt, Portable, unaudited(), [];
     Handover: Exempt, Portable, unaudited(), [];
     SignInBuckets: Exempt, Portable, unaudited(), [];

@@ -324,6 +324,7 @@ tables! {
     127 WakeAddresses wake_addresses: ById<NodeId, wake::MacAddress>, index::none, write_set::none;
     128 FunnelDomains funnel_domains: ByKey<String, Vec<funnel_domains::DomainHost>>, index::none, write_set::none;
     129 Handover handover: Single<(), Time>, index::none, write_set::none;
+    130 DeletedLogins deleted_logins: ByKey<String, ()>, index::none, write_set::none;
     132 Confirmations confirmations: ById<UserId, confirmation::Confirmation>, confirmation::reindex, write_set::none;
     133 AllowListTable allow_lists: Single<(), allow_lists::ProviderLists>, index::none, write_set::none;
     135 PolicyNames policy_names: ByKey<String, policy_names::Binding>, policy_names::reindex, write_set::none;

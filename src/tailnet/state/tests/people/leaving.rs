@@ -103,6 +103,30 @@ fn transferred_key_keeps_registering_nodes_for_the_same_user() {
 }
 
 #[test]
+fn deleted_user_needs_approval_after_they_have_left_the_trash() {
+    let endings: [fn(&mut World); 2] = [
+        |world| _ = world.edit(Command::Trash(quorumscale_state::trash::TrashEdit::Empty)).unwrap(),
+        |world| (0..12).for_each(|_| advance(world, YEAR / 12)),
+    ];
+    let logins = [("1", "new@example.com", true), ("2", "Carol@example.com", true), ("2", "dan@example.com", false)];
+    for format in [PREVIOUS_FORMAT, COMMAND_FORMAT] {
+        for end in endings {
+            for (subject, address, needs_approval) in logins {
+                let mut world = World::with_format(settings(), format);
+                let id = log_in(&mut world, "1", "carol", "carol@example.com").id;
+                world.ok(Command::DeleteUser { id });
+                world.format = COMMAND_FORMAT;
+                end(&mut world);
+                assert!(restore(&mut world, id).is_err());
+                let user = log_in(&mut world, subject, "carol", address);
+                let found = (user.is_disabled(), person(&world.state, user.id).needs_approval);
+                assert_eq!(found, (needs_approval, needs_approval), "{format} {subject} {address}");
+            }
+        }
+    }
+}
+
+#[test]
 fn tagged_nodes_are_listed_and_revoked_only_on_request() {
     let mut world = World::new();
     create_keys_as_bob(&mut world, vec![Owner::Tags(tags(&["tag:db"])), Owner::User(BOB)]);
