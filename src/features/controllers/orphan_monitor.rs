@@ -44,6 +44,7 @@ fn problem(view: &State) -> Option<String> {
     let destinations = [
         (AssetId::BackupBucket, "the backup bucket is suspended, so backups are saved only on the replicas"),
         (AssetId::LogStream, "the log stream is suspended, so audit log entries are not sent"),
+        (AssetId::MailServer, "the mail server is suspended, so email is not sent"),
     ];
     let suspended: Vec<_> = tokens
         .map(|(domain, _)| (AssetId::ScimToken(domain.into()), token_effect))

@@ -2,6 +2,8 @@
 
 /// The settings that decide who receives the backups.
 pub const BACKUP_BUCKET: [&str; 2] = ["cluster.backup.s3.url", "cluster.backup.s3.endpoint"];
+/// The settings that decide who can read the email, which has the links of invitations.
+pub const MAIL_SERVER: [&str; 2] = ["smtp.username", "smtp.host"];
 pub const DEVICES_APPROVAL: &str = "devices.approval";
 pub const DNS_BASE_DOMAIN: &str = "dns.base_domain";
 pub const DNS_EXTRA_RECORDS: &str = "dns.extra_records";

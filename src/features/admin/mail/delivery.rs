@@ -5,6 +5,7 @@ use quorumscale_accounts::mail::{Fault, Letter};
 use quorumscale_cluster::Concern;
 use quorumscale_state::Command;
 use quorumscale_state::outbox::{self, Delivery, Message, OutboxEdit};
+use quorumscale_state::people::{assets::AssetId, suspension};
 use quorumscale_util::backoff::Backoff;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
@@ -98,6 +99,9 @@ async fn deliver_next(options: &Options, outage: &mut Outage) -> Option<Delivery
 async fn attempt(options: &Options, message: &Message, outage: &mut Outage) -> Delivery {
     if !message.is_current(&options.cluster.view(), options.cluster.now()) {
         return Delivery::Canceled;
+    }
+    if let Err(suspended) = suspension::check(&options.cluster.view(), &AssetId::MailServer) {
+        return Delivery::Retrying(suspended.to_string());
     }
     if let Some(error) = outage.error() {
         return Delivery::Retrying(error.clone());

@@ -55,7 +55,14 @@ pub enum AssetId {
     /// The bucket in the stored settings. A directory is on the replicas, which only their administrators control.
     #[strum(to_string = "backup-destination:s3")]
     BackupBucket,
+    /// The mail server and account in the stored settings.
+    #[strum(to_string = "mail-server:smtp")]
+    MailServer,
 }
+
+/// The destinations that settings name, with the keys of those settings.
+pub(super) const SETTING_DESTINATIONS: [(AssetId, [&str; 2]); 2] =
+    [(AssetId::BackupBucket, setting_names::BACKUP_BUCKET), (AssetId::MailServer, setting_names::MAIL_SERVER)];
 
 /// Returns a user's nodes and valid credentials, and everything that was created with those credentials.
 pub(super) fn owned(state: &State, user: &User) -> Vec<Asset> {
@@ -122,8 +129,10 @@ fn select_by_id(state: &State, user: Option<&User>, matches: &dyn Fn(&AssetId) -
     if let Some(stream) = state.log_stream() {
         add(AssetId::LogStream, &stream.config.destination.to_string(), &[]);
     }
-    let bucket: Vec<_> = setting_names::BACKUP_BUCKET.iter().filter_map(|key| state.setting_text(key)).collect();
-    add(AssetId::BackupBucket, &bucket.join(" at "), &[]);
+    for (id, keys) in SETTING_DESTINATIONS {
+        let values: Vec<_> = keys.iter().filter_map(|key| state.setting_text(key)).collect();
+        add(id, &values.join(" at "), &[]);
+    }
     all
 }
 
@@ -186,6 +195,7 @@ impl AssetId {
             ("scim-token", domain) => Self::ScimToken(domain.into()),
             ("log-stream", "audit") => Self::LogStream,
             ("backup-destination", "s3") => Self::BackupBucket,
+            ("mail-server", "smtp") => Self::MailServer,
             _ => return None,
         })
     }
@@ -206,7 +216,7 @@ impl AssetId {
 
     /// Returns true if the cluster sends data to this, and its creator may control the receiving end.
     pub fn is_destination(&self) -> bool {
-        matches!(self, Self::LogStream | Self::BackupBucket)
+        matches!(self, Self::LogStream | Self::BackupBucket | Self::MailServer)
     }
 
     /// Identifies the record among those of all tables.
@@ -226,6 +236,7 @@ impl AssetId {
             Self::Session(id) => stored_key::<ConsoleSessions>(id),
             Self::LogStream => stored_key::<LogStreamTable>(&()),
             Self::BackupBucket => stored_key::<StoredSettings>(&setting_names::BACKUP_BUCKET[0].to_owned()),
+            Self::MailServer => stored_key::<StoredSettings>(&setting_names::MAIL_SERVER[0].to_owned()),
         })
     }
 
@@ -260,7 +271,8 @@ impl AssetId {
             | Self::ShareLink(_)
             | Self::Session(_)
             | Self::LogStream
-            | Self::BackupBucket => {}
+            | Self::BackupBucket
+            | Self::MailServer => {}
         }
         issuance::transfer(txn, self, from, to.id);
         Ok(())
@@ -282,7 +294,9 @@ impl AssetId {
             Self::ShareLink(id) => sharing::close_invitations(txn, &|share| share.id == *id),
             Self::Session(id) => txn.delete::<ConsoleSessions>(id),
             // Deleting the stream would lose its pending entries.
-            Self::LogStream | Self::BackupBucket => issuance::edit(txn, self, |it| it.is_exposed = true),
+            Self::LogStream | Self::BackupBucket | Self::MailServer => {
+                issuance::edit(txn, self, |it| it.is_exposed = true)
+            }
         }
         Ok(Done::Nothing)
     }

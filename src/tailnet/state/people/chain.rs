@@ -7,7 +7,7 @@ use crate::apply::{Edited, Rank, Transaction};
 use crate::credential::{console, keys};
 use crate::{
     Actor, ApiKeyId, AuditAuthor, AuditRecord, AuditTarget, Command, ConsoleSessionKind, Credential, Done,
-    FederationEdit, Refused, Role, State, UserId, audit, setting_names,
+    FederationEdit, Refused, Role, State, UserId, audit,
 };
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -96,20 +96,24 @@ pub(super) fn revoke_key(txn: &mut Transaction, key: ApiKeyId) -> Result<Edited,
 /// Returns the audit entry that created each credential, or that last replaced it, oldest first.
 pub(super) fn creations(state: &State) -> Vec<(AssetId, Arc<AuditRecord>)> {
     let mut seen = BTreeSet::new();
-    let all = state.audit().filter_map(|record| Some((created_by(state, record)?, record.clone())));
+    let all = state.audit().flat_map(|record| {
+        created_by(state, record).into_iter().chain(configured_by(record)).map(move |id| (id, record.clone()))
+    });
     let mut latest: Vec<_> = all.filter(|(id, _)| seen.insert(id.row())).collect();
     latest.reverse();
     latest
+}
+
+fn configured_by(record: &AuditRecord) -> Vec<AssetId> {
+    let is_set =
+        |keys: &[&str; 2]| record.action == "settings.set" && record.subject.split(", ").any(|key| keys.contains(&key));
+    assets::SETTING_DESTINATIONS.into_iter().filter(|(_, keys)| is_set(keys)).map(|(id, _)| id).collect()
 }
 
 fn created_by(state: &State, record: &AuditRecord) -> Option<AssetId> {
     match record.action.as_str() {
         "logstream.create" | "logstream.update" => Some(AssetId::LogStream),
         "scim.connect" => Some(AssetId::ScimToken(record.subject.clone())),
-        "settings.set" => {
-            let is_bucket = record.subject.split(", ").any(|key| setting_names::BACKUP_BUCKET.contains(&key));
-            is_bucket.then_some(AssetId::BackupBucket)
-        }
         action if action.ends_with(".create") => match state.audit_facts(record.id)?.resource?.target {
             AuditTarget::Client(id) => Some(AssetId::client(&id)),
             AuditTarget::AuthKey(id) => Some(AssetId::AuthKey(id)),

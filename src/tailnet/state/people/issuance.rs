@@ -16,8 +16,7 @@ use crate::table::{
     OauthClients, People, PreAuthKeys, Shares, StoredSettings, Table, UserInvites, Users, Webhooks,
 };
 use crate::{
-    Command, Credential, Issuer, Refused, Role, State, Time, User, UserId, WebhookEdit, previous_release,
-    setting_names, user,
+    Command, Credential, Issuer, Refused, Role, State, Time, User, UserId, WebhookEdit, previous_release, user,
 };
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -352,7 +351,7 @@ pub(crate) fn reconcile(txn: &mut Transaction, command: Option<&Command>) -> Res
     Ok(())
 }
 
-/// Records who has chosen where the audit log and the backups go.
+/// Records who has chosen where the audit log, the backups and the email go.
 fn follow_destinations(txn: &mut Transaction) {
     if txn.has_written(&[LogStreamTable::NUMBER]) {
         let version = txn.log_stream().map(|stream| stream.version);
@@ -362,9 +361,13 @@ fn follow_destinations(txn: &mut Transaction) {
             store(txn, &AssetId::LogStream, issuance);
         }
     }
-    let keys = setting_names::BACKUP_BUCKET;
-    if txn.touched().stored_settings && txn.written_keys::<StoredSettings>().any(|key| keys.contains(&key.as_str())) {
-        let (id, editor) = (AssetId::BackupBucket, Issuance::by_caller(txn).0);
+    for (id, keys) in assets::SETTING_DESTINATIONS {
+        if !txn.touched().stored_settings
+            || !txn.written_keys::<StoredSettings>().any(|key| keys.contains(&key.as_str()))
+        {
+            continue;
+        }
+        let editor = Issuance::by_caller(txn).0;
         let issuance = match of(txn, &id) {
             _ if keys.iter().all(|key| txn.stored_setting(key).is_none()) => Issuance::default(),
             Some(earlier) => earlier.clone().shared_with(editor),

@@ -42,6 +42,8 @@ pub(crate) fn record(txn: &mut Transaction, client: &str, operators: &Operators)
 /// Forgets the operators in an export, because their IDs mean other users and keys in another cluster. Nothing
 /// then follows the rights of those people, so their credentials get notice.
 pub(crate) fn forget(txn: &mut Transaction) {
+    // The mail server is an operator's setting, which an import leaves behind.
+    issuance::store(txn, &AssetId::MailServer, Issuance::default());
     for (row, stored) in txn.tables.issuances.clone().iter() {
         let (operators, operator_issuers) = Default::default();
         let issuance = Issuance { operators, operator_issuers, ..Issuance::clone(stored) };

@@ -2,7 +2,8 @@
 //!
 //! OAuth clients, federated identities, SCIM tokens, webhooks and auth keys serve the tailnet, so they are not deleted
 //! when their creator leaves. They stop until that person has their rights again, or until an admin adopts them, which
-//! replaces the secret. The same applies to the log stream and the backup bucket, whose receiving end they may control.
+//! replaces the secret. The same applies to the log stream, the backup bucket and the mail server, whose receiving end
+//! they may control.
 
 use super::assets::{self, Asset, AssetId, edit};
 use super::issuance::{self, Issuance};
@@ -14,7 +15,6 @@ use crate::table::{
 };
 use crate::{
     Done, Expiry, Missing, Node, Owner, Refused, Role, SecretHash, State, Time, User, UserConflict, UserId, node,
-    setting_names,
 };
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -86,8 +86,9 @@ pub fn is_adoptable(state: &State, id: &AssetId) -> bool {
         AssetId::Webhook(id) => state.tables.webhooks.contains_key(id),
         AssetId::ScimToken(domain) => directory::all(state).any(|(it, found)| it == domain && found.token.is_some()),
         AssetId::LogStream => state.log_stream().is_some(),
-        AssetId::BackupBucket => setting_names::BACKUP_BUCKET.iter().any(|key| state.stored_setting(key).is_some()),
-        _ => false,
+        _ => assets::SETTING_DESTINATIONS
+            .iter()
+            .any(|(it, keys)| it == id && keys.iter().any(|key| state.stored_setting(key).is_some())),
     }
 }
 

@@ -1,4 +1,4 @@
-//! Tests who may create which tokens for applications.
+//! Tests the limits on application tokens.
 
 use super::*;
 use quorumscale_state::apps::tokens::NewToken;

@@ -226,11 +226,13 @@ fn destinations_are_suspended_until_they_are_adopted() {
         for command in [stream, bucket] {
             world.run_as(caller.clone(), command).unwrap();
         }
-        let ids = [AssetId::LogStream, AssetId::BackupBucket];
+        let mail = store_setting(&world, "smtp.host", "mail.example.org");
+        world.run_as(caller, mail).unwrap();
+        let ids = [AssetId::LogStream, AssetId::BackupBucket, AssetId::MailServer];
         let suspended = |world: &World| ids.iter().filter(|id| suspension::is_suspended(&world.state, id)).count();
         assert_eq!(suspended(&world), 0);
         end(&mut world);
-        assert_eq!((suspended(&world), suspension::orphans(&world.state).len()), (2, 2), "ending {number}");
+        assert_eq!((suspended(&world), suspension::orphans(&world.state).len()), (3, 3), "ending {number}");
         for id in &ids {
             adopt(&mut world, &id.to_string()).unwrap();
         }

@@ -113,11 +113,13 @@ fn upgrade_finds_the_creators_of_destinations_in_the_audit_log() {
         for command in [stream, store_setting(&world, "cluster.backup.s3.url", "s3://backups")] {
             audited(&mut world, actor, command.into());
         }
+        let mail = store_setting(&world, "smtp.host", "mail.example.org");
+        audited(&mut world, actor, mail.into());
         upgrade(&mut world);
         for disabled in [false, true] {
             world.ok(disable(BOB, disabled));
-            let ids = [AssetId::LogStream, AssetId::BackupBucket];
-            assert_eq!(ids.map(|id| suspension::is_suspended(&world.state, &id)), [disabled; 2], "{actor}");
+            let ids = [AssetId::LogStream, AssetId::BackupBucket, AssetId::MailServer];
+            assert_eq!(ids.map(|id| suspension::is_suspended(&world.state, &id)), [disabled; 3], "{actor}");
         }
     }
 }

@@ -40,7 +40,7 @@ export function orphans(app) {
 async function adopt(id, name) {
   const text = id.startsWith("federated-identity:")
     ? "Check that its rules admit only your own workloads."
-    : /^(log-stream|backup-destination):/.test(id)
+    : /^(log-stream|backup-destination|mail-server):/.test(id)
       ? "Check that your organization controls this destination, and that those who have left cannot read it."
       : "It gets a new secret, and the former one stops working.";
   if (!(await confirm({ title: `Adopt ${name}?`, text, action: "Adopt" }))) return;

@@ -25,6 +25,7 @@ const KINDS = {
   "share-link": "Link to share",
   "log-stream": "Log stream to",
   "backup-destination": "Backups to",
+  "mail-server": "Email through",
 };
 
 /**
