@@ -88,6 +88,11 @@ impl Keeper {
 
     /// Saves a backup to each destination. A failure of one does not affect the other.
     pub async fn save(&mut self) {
+        // Backups are named after their second. A newest one from the future must not delay the next.
+        if let Some(newest) = self.newest().map(|newest| newest.time) {
+            let next_second = Time((newest.0 / 1000 + 1) * 1000);
+            tokio::time::sleep(next_second.since(self.source.now()).min(Duration::from_secs(1))).await;
+        }
         let now = self.source.now();
         // Retries during an outage of the bucket must not rotate the older files out of the directory.
         let is_recent = |newest: &SavedBackup| now < newest.time + self.schedule.interval / 10 * 9;

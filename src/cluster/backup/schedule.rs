@@ -24,6 +24,7 @@ use crate::raft::node::RaftNode;
 use crate::{BackupStatus, Concern, LastBackup, MembershipError, wire};
 pub use quorumscale_cluster_types::backup::{BackupSchedule, KeySource};
 use quorumscale_state::{CLOCK_TOLERANCE, ReplicaId, Time};
+use quorumscale_util::backoff::Backoff;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -37,8 +38,11 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 const MAX_GRACE: Duration = Duration::from_secs(600);
 /// How long a caller waits for the backup that it requested. Less than the console's timeout.
 const SAVE_NOW_TIMEOUT: Duration = Duration::from_secs(15);
-/// How often that backup's replica is polled. Backups are named after their second, so two must be this far apart.
-const SAVE_NOW_POLL: Duration = Duration::from_secs(1);
+/// The first and the longest interval at which that backup's replica is polled.
+const FIRST_POLL: Duration = Duration::from_millis(20);
+const LONGEST_POLL: Duration = Duration::from_millis(200);
+/// How long the replicas get to apply the changes that the backup must include.
+const APPLY_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Why a replica could not be asked to save a backup.
 #[derive(Debug, thiserror::Error)]
@@ -105,6 +109,7 @@ impl BackupScheduler {
     /// Saves a backup that includes log entry `index`, whether or not one is due. Returns `None` if it is still running.
     pub async fn save_now(&self, index: u64) -> Result<Option<LastBackup>, MembershipError> {
         let (started_at, refused) = (tokio::time::Instant::now(), MembershipError::Refused);
+        let mut polling = Backoff::new(FIRST_POLL, LONGEST_POLL);
         // A running backup may be older than `index`, and its replica would drop the request.
         let id = loop {
             let responses = preferred(&self.prober.probe_all().await);
@@ -117,20 +122,19 @@ impl BackupScheduler {
                         .into(),
                 ));
             };
-            let is_busy = reports().any(|(_, backups)| backups.busy);
-            tokio::time::sleep(SAVE_NOW_POLL).await;
-            if !is_busy {
+            if !reports().any(|(_, backups)| backups.busy) {
                 break id;
             }
+            polling.pause().await;
             if started_at.elapsed() > SAVE_NOW_TIMEOUT {
                 return Err(refused("another backup is being saved: try again when it has finished".into()));
             }
         };
-        self.prober.applied_everywhere(index, SAVE_NOW_POLL).await;
+        self.prober.applied_everywhere(index, APPLY_TIMEOUT).await;
         let requested = self.request_save(id).await;
         requested.map_err(|reason| refused(format!("cannot request a backup from replica {id}: {reason}")))?;
         while started_at.elapsed() < SAVE_NOW_TIMEOUT {
-            tokio::time::sleep(SAVE_NOW_POLL).await;
+            polling.pause().await;
             let mut responses = self.prober.probe_all().await;
             responses.retain(|other, it| {
                 *other == id && it.as_ref().is_ok_and(|it| it.backups.as_ref().is_some_and(|backups| !backups.busy))
