@@ -134,12 +134,30 @@ fn summary(policy: &PolicyText, before: Option<&Arc<PolicyText>>) -> String {
 
 /// Returns the numbers of added and removed lines, ignoring their order.
 fn changed_lines(old: &str, new: &str) -> (usize, usize) {
+    let [old, new] = without_common_ends(old, new);
     let mut lines: HashMap<&str, i64> = HashMap::new();
     new.lines().for_each(|line| *lines.entry(line).or_default() += 1);
     old.lines().for_each(|line| *lines.entry(line).or_default() -= 1);
     let added: i64 = lines.values().filter(|n| **n > 0).sum();
     let removed: i64 = lines.values().filter(|n| **n < 0).map(|n| -n).sum();
     (added.unsigned_abs() as usize, removed.unsigned_abs() as usize)
+}
+
+/// Removes whole lines that both texts start or end with. Most versions differ in a few of thousands of lines.
+fn without_common_ends<'t>(old: &'t str, new: &'t str) -> [&'t str; 2] {
+    const BLOCK: usize = 256;
+    fn equal_bytes<'b>(old: impl Iterator<Item = &'b [u8]>, new: impl Iterator<Item = &'b [u8]>) -> usize {
+        old.zip(new).take_while(|(old, new)| old == new).map(|(block, _)| block.len()).sum()
+    }
+    let is_line_end = |byte: &u8| *byte == b'\n';
+
+    let equal = equal_bytes(old.as_bytes().chunks(BLOCK), new.as_bytes().chunks(BLOCK));
+    let start = old.as_bytes()[..equal].iter().rposition(is_line_end).map_or(0, |at| at + 1);
+    let (old, new) = (&old[start..], &new[start..]);
+
+    let equal = equal_bytes(old.as_bytes().rchunks(BLOCK), new.as_bytes().rchunks(BLOCK));
+    let end = old.as_bytes()[old.len() - equal..].iter().position(is_line_end).map_or(0, |at| equal - at - 1);
+    [&old[..old.len() - end], &new[..new.len() - end]]
 }
 
 /// Returns a unified diff, which is empty if the policies are identical.
@@ -152,4 +170,23 @@ fn unified(old: &PolicyText, new: &PolicyText) -> String {
 pub(crate) fn unified_diff([old, new]: [&str; 2], [from, to]: [&str; 2]) -> String {
     let diff = similar::TextDiff::configure().timeout(DIFF_TIMEOUT).diff_lines(old, new);
     diff.unified_diff().header(from, to).to_string()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn counts_changed_lines_anywhere_in_a_long_policy() {
+        let lines: Vec<String> = (0..200).map(|number| format!("// é {number}\n")).collect();
+        let old = lines.concat();
+        assert_eq!(changed_lines(&old, &old), (0, 0));
+        assert_eq!(changed_lines(&old, old.trim_end()), (0, 0));
+        for (at, line) in lines.iter().enumerate() {
+            let with = |replacement: &str| lines[..at].concat() + replacement + &lines[at + 1..].concat();
+            assert_eq!(changed_lines(&old, &with("")), (0, 1));
+            assert_eq!(changed_lines(&old, &with(&line.repeat(2))), (1, 0));
+            assert_eq!(changed_lines(&old, &with(&line.replace('é', "è"))), (1, 1));
+        }
+    }
 }
