@@ -5,6 +5,7 @@ use super::{labels, show, summary};
 use crate::cli::client::PAGE_SIZE;
 use crate::cli::context::Context;
 use crate::cli::error::Error;
+use crate::cli::output::Format;
 use crate::cli::{go_format, suggest, users};
 use clap::Args;
 use jiff::Timestamp;
@@ -103,7 +104,9 @@ pub(super) async fn run(context: &mut Context<'_>, args: &List) -> Result<(), Er
         return context.show(with_warnings(text, &page), &page.list.machines);
     }
     let nodes: Vec<Node> = page.list.machines.into_iter().map(|machine| machine.node).collect();
-    context.show(show::nodes(&nodes, Timestamp::now()).render(context.terminal.style()), &nodes)
+    // Measuring the cells of a large table takes longer than writing the JSON that replaces it.
+    let table = (context.format == Format::Human).then(|| show::nodes(&nodes, Timestamp::now()));
+    context.show(table.map(|table| table.render(context.terminal.style())).unwrap_or_default(), &nodes)
 }
 
 fn with_warnings(mut text: String, page: &MachinePage) -> String {
