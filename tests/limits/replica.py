@@ -32,10 +32,10 @@ def release_memory():
 
 
 class Replica:
-    def __init__(self, binary, directory):
+    def __init__(self, binary, directory, cap_mib=MEMORY_CAP_MIB):
         config, self.log = pathlib.Path(directory, "config.yaml"), pathlib.Path(directory, "log")
         config.write_text(CONFIG)
-        self.command, self.peak, self.request = [binary, "-c", config], 0, "startup"
+        self.command, self.cap_mib, self.peak, self.request = [binary, "-c", config], cap_mib, 0, "startup"
         # The debug page that releases memory is not part of what is measured, so it should need no API key.
         env = os.environ | {"TS_ALLOW_DEBUG_IP": "127.0.0.1"}
         self.process = subprocess.Popen([*self.command, "serve"], stdout=self.log.open("w"), stderr=subprocess.STDOUT, env=env)
@@ -53,7 +53,7 @@ class Replica:
     def enforce_cap(self):
         while self.process.poll() is None:
             self.peak = max(self.peak, self.mib("VmHWM"))
-            if self.peak > MEMORY_CAP_MIB:
+            if self.peak > self.cap_mib:
                 print(f"FAILED: the replica used {self.peak:.0f} MiB during {self.request}")
                 self.process.kill()
             time.sleep(0.05)

@@ -1,0 +1,75 @@
+"""Times every declared operation, command and console page at a usual size and at ten times that.
+
+Usage: benches/operations BINARY WORK_DIRECTORY (run it through "tools/bench operations")
+"""
+
+import contextlib
+import json
+import os
+import pathlib
+import re
+import shutil
+import sys
+
+import cases
+from browser import Browser
+from declared import Declared, skipped
+from report import Row, print_table
+from server import Cost, Failed, Server
+from sink import start_sink
+from tailnet import Tailnet
+
+BINARY, WORK = os.path.abspath(sys.argv[1]), pathlib.Path(sys.argv[2])
+SCALES = [1, 10]
+SEED = int(os.environ.get("SEED", "1"))
+JUDGES_WALL_TIME = os.environ.get("CLOCK") != "cpu"
+SINK = start_sink()
+problems: list[str] = []
+
+
+def generated(scale: int) -> pathlib.Path:
+    """Returns the directory of a stopped server that has the data."""
+    directory = pathlib.Path(os.environ.get("CACHE", WORK), f"{scale}-{SEED}").absolute()
+    if not (directory / "values.json").exists():
+        print(f"generating {500 * scale} nodes", file=sys.stderr)
+        shutil.rmtree(directory, ignore_errors=True)
+        directory.mkdir(parents=True)
+        with contextlib.closing(Server(BINARY, directory)) as server:
+            (directory / "values.json").write_text(json.dumps(Tailnet(server, scale, SEED).generate()))
+    return directory
+
+
+def measure(scale: int) -> dict[cases.Step, Cost]:
+    directory, costs = WORK / f"run-{scale}", {}
+    shutil.copytree(generated(scale), directory, ignore=shutil.ignore_patterns("socket"))
+    print(f"measuring with {500 * scale} nodes", file=sys.stderr)
+    with contextlib.closing(Server(BINARY, directory)) as server, contextlib.closing(Browser(directory / "browser")) as browser:
+        declared, steps = Declared(server), list(cases.read())
+        steps = declared.simple_reads(steps) + steps
+        problems.extend(f"{name} has no case in benches/operations/cases" for name in declared.missing(steps))
+        problems.extend(f"{name} is skipped, but does not exist" for name in skipped(steps) if name not in declared.patterns)
+        runner = cases.Runner(server, browser, json.loads((directory / "values.json").read_text()) | {"sink": SINK})
+        server.wait_until_idle()
+        for step in steps:
+            if step.verb == "skip" or not re.search(os.environ.get("ONLY", ""), step.place):
+                continue
+            try:
+                cost = runner.run(step)
+            except Failed as error:
+                problems.append(f"{step.place}: {step!s:.100} failed with {500 * scale} nodes: {str(error).strip()}")
+                continue
+            if step.mode != "setup":
+                costs[step] = cost
+    return costs
+
+
+usual, large = (measure(scale) for scale in SCALES)
+rows = [Row(step, usual[step], cost) for step, cost in large.items() if step in usual]
+print_table(rows, JUDGES_WALL_TIME)
+print("\n| Not measured | Reason |\n|---|---|")
+for name, reason in skipped(list(cases.read())).items():
+    print(f"| `{name}` | {reason} |")
+print(*(f"\nFAILED: {it}" for it in dict.fromkeys(problems)), sep="")
+exceeding = sum(row.excess(JUDGES_WALL_TIME) > 1 for row in rows)
+print(f"{len(rows)} steps measured, {exceeding} over the limit, {len(set(problems))} failed")
+sys.exit(1 if exceeding or problems else 0)
