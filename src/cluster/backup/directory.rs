@@ -50,6 +50,13 @@ impl BackupDirectory {
         Self { path, names, read: BTreeMap::new(), key: None }
     }
 
+    /// Records a backup that was just written and read back, so that [`Self::newest`] doesn't read it again.
+    pub fn add_verified(&mut self, name: String, saved: SavedBackup, key: &EncryptionKey) {
+        if self.key.as_ref() == Some(key) {
+            self.read.insert(name, Some(saved));
+        }
+    }
+
     /// Returns the newest backup that is valid and can be decrypted with `key`. Each file is read
     /// only once, so repeated calls are cheap.
     pub fn newest(&mut self, key: &EncryptionKey) -> io::Result<Option<SavedBackup>> {
@@ -157,6 +164,18 @@ mod tests {
             own.rotate(3, HOUR, u64::MAX).unwrap();
         }
         assert_eq!([1, 2, 3].map(|hours| own.file(later(hours)).exists()), [false, true, true]);
+    }
+
+    #[test]
+    fn verified_backup_is_read_again_only_with_another_key() {
+        let dir = tempfile::tempdir().unwrap();
+        let mut own = BackupDirectory::new(dir.path().to_owned(), BackupNames::new("0123456789abcdef"));
+        assert_eq!(own.newest(&key(1)).unwrap(), None);
+        let saved = SavedBackup { path: own.file(START), time: START, index: 1, size: 10 };
+        fs::write(&saved.path, "unreadable").unwrap();
+        own.add_verified(own.names.at(START), saved.clone(), &key(1));
+        assert_eq!(own.newest(&key(1)).unwrap(), Some(saved));
+        assert_eq!(own.newest(&key(2)).unwrap(), None);
     }
 
     #[tokio::test]

@@ -182,10 +182,14 @@ impl Keeper {
         bucket.newest(&key).await
     }
 
-    async fn save_to_directory(&self, path: PathBuf, now: Time) -> Result<(), BackupError> {
+    async fn save_to_directory(&mut self, path: PathBuf, now: Time) -> Result<(), BackupError> {
         Storage::Directory(path.clone()).check_owner(&self.source.succession).await?;
-        let saved = self.write(&path, &self.names.at(now), self.schedule.key.load()?).await?;
+        let (name, key) = (self.names.at(now), self.schedule.key.load()?);
+        let saved = self.write(&path, &name, key.clone()).await?;
         log(&saved);
+        if let Some(directory) = &mut self.directory {
+            directory.add_verified(name, saved, &key);
+        }
         let directory = BackupDirectory::new(path.clone(), self.names.clone());
         let BackupSchedule { keep, interval, .. } = self.schedule;
         let data_dir = self.source.options().data_dir.clone();
