@@ -7,7 +7,6 @@ import contextlib
 import json
 import os
 import pathlib
-import re
 import shutil
 import sys
 
@@ -22,6 +21,7 @@ from tailnet import Tailnet
 BINARY, WORK = os.path.abspath(sys.argv[1]), pathlib.Path(sys.argv[2])
 SCALES = [1, 10]
 SEED = int(os.environ.get("SEED", "1"))
+RUNS = int(os.environ.get("RUNS", "2"))
 JUDGES_WALL_TIME = os.environ.get("CLOCK") != "cpu"
 SINK = start_sink()
 problems: list[str] = []
@@ -41,6 +41,7 @@ def generated(scale: int) -> pathlib.Path:
 
 def measure(scale: int) -> dict[cases.Step, Cost]:
     directory, costs = WORK / f"run-{scale}", {}
+    shutil.rmtree(directory, ignore_errors=True)
     shutil.copytree(generated(scale), directory, ignore=shutil.ignore_patterns("socket"))
     print(f"measuring with {500 * scale} nodes", file=sys.stderr)
     with contextlib.closing(Server(BINARY, directory)) as server, contextlib.closing(Browser(directory / "browser")) as browser:
@@ -51,7 +52,7 @@ def measure(scale: int) -> dict[cases.Step, Cost]:
         runner = cases.Runner(server, browser, json.loads((directory / "values.json").read_text()) | {"sink": SINK})
         server.wait_until_idle()
         for step in steps:
-            if step.verb == "skip" or not re.search(os.environ.get("ONLY", ""), step.place):
+            if step.verb == "skip":
                 continue
             try:
                 cost = runner.run(step)
@@ -63,8 +64,20 @@ def measure(scale: int) -> dict[cases.Step, Cost]:
     return costs
 
 
-usual, large = (measure(scale) for scale in SCALES)
-rows = [Row(step, usual[step], cost) for step, cost in large.items() if step in usual]
+def compare() -> list[Row]:
+    """Other work can only add to a measurement, so a step must exceed a limit in every run."""
+    best: list[dict[cases.Step, Cost]] = [{} for _ in SCALES]
+    for _ in range(RUNS):
+        for scale, costs in zip(SCALES, best):
+            costs |= {step: Cost(*map(min, cost, costs.get(step, cost))) for step, cost in measure(scale).items()}
+        usual, large = best
+        rows = [Row(step, usual[step], cost) for step, cost in large.items() if step in usual]
+        if problems or all(row.excess(JUDGES_WALL_TIME) <= 1 for row in rows):
+            break
+    return rows
+
+
+rows = compare()
 print_table(rows, JUDGES_WALL_TIME)
 print("\n| Not measured | Reason |\n|---|---|")
 for name, reason in skipped(list(cases.read())).items():
