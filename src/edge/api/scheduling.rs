@@ -45,6 +45,8 @@ pub(crate) async fn run(principal: &str, permits: Vec<RequestPermit>, mut reques
     let lane = match options.cluster.account() {
         Some(account) => Some(account),
         None if is_status => None,
+        // A search reads the whole log, which can be long in a small tailnet too.
+        None if path == "/api/v1/audit" => Some(&*READS),
         None if request.method() == Method::GET => {
             let view = options.cluster.view();
             let has_large_policy = view.policy().is_some_and(|policy| policy.text.len() as u64 > LARGE_BODY);
