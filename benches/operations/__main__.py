@@ -11,11 +11,11 @@ import shutil
 import sys
 
 import cases
+import sink
 from browser import Browser
 from declared import Declared, skipped
 from report import Row, print_table
 from server import Cost, Failed, Server
-from sink import start_sink
 from tailnet import Tailnet
 
 BINARY, WORK = os.path.abspath(sys.argv[1]), pathlib.Path(sys.argv[2])
@@ -23,7 +23,7 @@ SCALES = [1, 10]
 SEED = int(os.environ.get("SEED", "1"))
 RUNS = int(os.environ.get("RUNS", "2"))
 JUDGES_WALL_TIME = os.environ.get("CLOCK") != "cpu"
-SINK = start_sink()
+SINKS = {"sink": f"http://127.0.0.1:{sink.start(sink.Http)}/", "smtp_port": str(sink.start(sink.Smtp))}
 problems: list[str] = []
 
 
@@ -49,7 +49,7 @@ def measure(scale: int) -> dict[cases.Step, Cost]:
         steps = declared.simple_reads(steps) + steps
         problems.extend(f"{name} has no case in benches/operations/cases" for name in declared.missing(steps))
         problems.extend(f"{name} is skipped, but does not exist" for name in skipped(steps) if name not in declared.patterns)
-        runner = cases.Runner(server, browser, json.loads((directory / "values.json").read_text()) | {"sink": SINK})
+        runner = cases.Runner(server, browser, json.loads((directory / "values.json").read_text()) | SINKS)
         server.wait_until_idle()
         for step in steps:
             if step.verb == "skip":
@@ -59,7 +59,7 @@ def measure(scale: int) -> dict[cases.Step, Cost]:
             except Failed as error:
                 problems.append(f"{step.place}: {step!s:.100} failed with {500 * scale} nodes: {str(error).strip()}")
                 continue
-            if step.mode != "setup":
+            if step.mode != "setup" and step.verb != "file":
                 costs[step] = cost
     return costs
 

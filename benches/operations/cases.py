@@ -3,6 +3,7 @@
     METHOD PATH [JSON]    A request. The path omits "/api/".
     $ ARGUMENTS           A command, which runs in the server's directory.
     page FRAGMENT         A console page.
+    file NAME TEXT        A file for later commands.
     skip NAME, ...: WHY   Operations, commands or pages that cannot run here.
 
 A step can start with "setup", which is not measured, or with "exempt", which has no time limit because it derives a key
@@ -78,6 +79,9 @@ class Runner:
         match step.verb:
             case "$":
                 cost = self.server.measure(lambda: self.command(text))
+            case "file":
+                name, content = text.split(" ", 1)
+                cost = self.server.measure(lambda: (self.server.directory / name).write_text(content))
             case "page":
                 self.browser.prepare(credential)
                 self.server.wait_until_idle()

@@ -1,10 +1,11 @@
-"""An HTTP server that stands in for the receivers of webhooks and of the audit log."""
+"""Servers that accept everything, in place of the receivers of webhooks, the audit log and email."""
 
 import http.server
+import socketserver
 import threading
 
 
-class Accept(http.server.BaseHTTPRequestHandler):
+class Http(http.server.BaseHTTPRequestHandler):
     def do_POST(self) -> None:
         self.rfile.read(int(self.headers.get("Content-Length", 0)))
         self.send_response(200)
@@ -17,8 +18,19 @@ class Accept(http.server.BaseHTTPRequestHandler):
         pass
 
 
-def start_sink() -> str:
-    """Returns the server's URL."""
-    server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Accept)
+class Smtp(socketserver.StreamRequestHandler):
+    def handle(self) -> None:
+        self.wfile.write(b"220 sink\r\n")
+        for line in self.rfile:
+            if line.startswith(b"DATA"):
+                self.wfile.write(b"354 continue\r\n")
+                any(it == b".\r\n" for it in self.rfile)
+            self.wfile.write(b"250 ok\r\n")
+
+
+def start(handler: type[socketserver.BaseRequestHandler]) -> int:
+    """Returns the server's port."""
+    server = socketserver.ThreadingTCPServer(("127.0.0.1", 0), handler)
+    server.daemon_threads = True
     threading.Thread(target=server.serve_forever, daemon=True).start()
-    return f"http://127.0.0.1:{server.server_port}/"
+    return server.server_address[1]
