@@ -159,8 +159,10 @@ class Tailnet:
             group, tag = self.random.choice(list(self.groups)), self.random.choice(self.tags)
             port, user = self.random.randrange(1000, 9000), self.random.choice(self.groups[group])
             source = [group, f"{user}@", self.random.choice(self.tags)][n % 3]
-            grants.append({"src": [source], "dst": [tag], "ip": [f"tcp:{port}"]} | ({"srcPosture": ["posture:desktop"]} if n % 10 == 9 else {}))
-            if n % 10 != 9:
+            grants.append({"src": [source], "dst": [tag], "ip": [f"tcp:{port}"]})
+            if n % 10 == 9:
+                grants[-1]["srcPosture"] = ["posture:desktop"]
+            else:
                 tests.append({"src": f"{user}@" if source == group else source, "accept": [f"{tag}:{port}"], "deny": [f"{tag}:23"]})
         grants += [
             {"src": ["autogroup:member"], "dst": ["autogroup:self"], "ip": ["*"]},
@@ -176,17 +178,17 @@ class Tailnet:
             "postures": {"posture:desktop": ["node:os IN ['linux', 'macos', 'windows']", "custom:check0 > 0"]},
             "autoApprovers": {"routes": {"198.18.0.0/15": ["tag:connector"]}},
             "nodeAttrs": [{"target": ["*"], "app": {"tailscale.com/app-connectors": connectors}}],
-            "ssh": [{"action": "accept", "src": [group], "dst": [self.random.choice(self.tags)], "users": ["root"]} for group in self.groups],
+            "ssh": [{"action": "accept", "src": [it], "dst": [self.random.choice(self.tags)], "users": ["root"]} for it in self.groups],
             "grants": grants,
-            "tests": tests,
         }
         for version in range(POLICY_VERSIONS):
             # Only the last version has tests, which would take most of the time.
-            self.set_policy(policy | {"hosts": {"printer": f"10.200.2.{version + 1}"}} | ({} if version == POLICY_VERSIONS - 1 else {"tests": []}))
+            included = tests if version == POLICY_VERSIONS - 1 else []
+            self.set_policy(policy | {"tests": included, "hosts": {"printer": f"10.200.2.{version + 1}"}})
 
     def add_applications(self) -> None:
         for n in range(2 * self.scale):
-            app = {"name": f"app{n}", "domain": f"app{n}.example.com", "targets": [f"server{n}:8000"], "allow": [f"group:team{n}", "group:staff"]}
-            self.call("POST", "v1/apps", app)
+            app = {"name": f"app{n}", "domain": f"app{n}.example.com", "targets": [f"server{n}:8000"]}
+            self.call("POST", "v1/apps", app | {"allow": [f"group:team{n}", "group:staff"]})
             for user in self.users[:5]:
                 self.call("POST", "v1/app-tokens", {"app": app["name"], "user": self.ids[user]})
