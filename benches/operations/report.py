@@ -23,7 +23,7 @@ class Row(NamedTuple):
         """Returns the largest ratio of a measurement to its limit."""
         slowest = max(self.large.cpu_ms, self.large.wall_ms if judges_wall_time else 0)
         size_growth = self.large.size / max(self.usual.size, FLOOR_BYTES / GROWTH)
-        # A list that is ten times as long is expected, so its size only affects the order if it exceeds the limit.
+        # Every list is ten times as long, so a size affects the order only if it exceeds the limit.
         ratios = [slowest / LIMIT_MS, self.growth / GROWTH, size_growth / GROWTH if size_growth > GROWTH else 0]
         return 0 if self.step.mode == "exempt" else max(ratios)
 
