@@ -15,6 +15,10 @@ use unicode_width::UnicodeWidthStr;
 const MAX_VALUE: usize = 500;
 /// The width up to which a piped column is padded, so that one long value doesn't lengthen every line.
 const MAX_PADDING: usize = 200;
+/// In a piped table with more than this many rows, an unusually long value doesn't widen its column either.
+const FEW_ROWS: usize = 20;
+/// A value is unusually long if it exceeds both this width and twice the column's median.
+const USUAL_WIDTH: usize = 64;
 /// The maximum number of values in a cell on a terminal. Piped lists are complete, because scripts search them.
 const MAX_LISTED: usize = 50;
 /// Follows a value or a list that is incomplete.
@@ -106,8 +110,13 @@ impl Table {
     /// Returns the table in the format that scripts can depend on.
     pub(super) fn piped(&self) -> String {
         let width = |column: usize| {
-            let cells = self.rows.iter().flat_map(|row| &row[column].lines).map(|line| line.width());
-            cells.filter(|width| *width <= MAX_PADDING).chain([self.header[column].width()]).max().unwrap_or(0)
+            let mut widths: Vec<_> = self.rows.iter().flat_map(|row| &row[column].lines).map(|it| it.width()).collect();
+            widths.sort_unstable();
+            let limit = match widths.get(widths.len() / 2) {
+                Some(&median) if self.rows.len() > FEW_ROWS => (2 * median).clamp(USUAL_WIDTH, MAX_PADDING),
+                _ => MAX_PADDING,
+            };
+            widths.into_iter().filter(|width| *width <= limit).chain([self.header[column].width()]).max().unwrap_or(0)
         };
         let widths: Vec<usize> = (0..self.header.len()).map(width).collect();
         let header = self.header.iter().zip(&widths).map(|(name, width)| padded(name, *width));

@@ -25,3 +25,9 @@ fn large_batch_is_complete_only_in_json() {
     let records: Value = serde_json::from_str(&call("audit list -o json").at(&batch).out).unwrap();
     assert_eq!(records[0]["detail"], detail);
 }
+
+#[test]
+fn one_long_detail_does_not_lengthen_the_other_lines() {
+    let length = |detail: &str| call("audit list").at(&serving(detail)).out.len();
+    assert!(length(&"x".repeat(150)) <= length("") + 150);
+}
