@@ -189,6 +189,7 @@ struct Runner<'p, 'c> {
     by_family: [BitSet; 2],
     targets: RefCell<reach::TargetCache>,
     reachability: Reachability<'c>,
+    ssh_by_login: sessions::RulesByLogin<'c>,
     /// For each class, one address of each family that its nodes have.
     addresses: BTreeMap<ClassId, Vec<IpAddr>>,
     /// The placeholders for tested services that don't exist, sorted by name.
@@ -226,6 +227,7 @@ impl<'p, 'c> Runner<'p, 'c> {
             by_family,
             targets: RefCell::default(),
             reachability: Reachability::new(classes),
+            ssh_by_login: sessions::rules_by_login(&classes.program.ssh),
             addresses,
             missing_services,
             budget,

@@ -28,6 +28,20 @@ struct LoginRule<'c> {
     for_users: HashSet<UserId>,
 }
 
+/// The positions of the SSH rules for each login name that they list. Those with a pattern are under `None`.
+pub(super) type RulesByLogin<'c> = HashMap<Option<&'c str>, Vec<usize>>;
+
+pub(super) fn rules_by_login(rules: &[CompiledSshRule]) -> RulesByLogin<'_> {
+    let mut index = RulesByLogin::new();
+    for (position, compiled) in rules.iter().enumerate() {
+        for user in &compiled.rule.users {
+            let name = if let SshUser::Literal(name) = user { Some(name.as_str()) } else { None };
+            index.entry(name).or_default().push(position);
+        }
+    }
+    index
+}
+
 impl<'p, 'c> Runner<'p, 'c> {
     pub(super) fn ssh_test(&self, number: usize) -> Result<Vec<Assertion<'p>>, OverBudget> {
         let SshTest { source, destinations, accept, deny, check, .. } = &self.policy.ssh_tests[number];
@@ -77,7 +91,14 @@ impl<'p, 'c> Runner<'p, 'c> {
     fn rules_for(&self, login: &str) -> Result<Vec<LoginRule<'c>>, OverBudget> {
         let mut users_by_domain: HashMap<&str, Vec<UserId>> = HashMap::new();
         let mut rules = Vec::new();
-        for compiled in &self.classes.program.ssh {
+        let index: &RulesByLogin = &self.ssh_by_login;
+        let lists = [Some(login), None].map(|name| index.get(&name).map_or(&[][..], Vec::as_slice));
+        let mut positions = lists.concat();
+        self.budget.spend(10 + login.len() / 32 + positions.len())?;
+        positions.sort();
+        positions.dedup();
+        let all: &'c [CompiledSshRule] = &self.classes.program.ssh;
+        for compiled in positions.into_iter().map(|position| &all[position]) {
             self.budget.spend((1 + compiled.rule.users.len()) * (1 + login.len() / 32))?;
             let for_all = compiled.rule.users.iter().any(|user| match user {
                 SshUser::Literal(name) => name == login,
