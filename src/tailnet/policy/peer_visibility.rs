@@ -5,14 +5,14 @@
 
 use super::attrs::{DISABLE_IPV4, PEER_ATTRIBUTES, SUGGEST_EXIT_NODE};
 use super::classes::{ClassId, ClassifiedDevice};
-use super::program::DestinationMatch;
+use super::program::{DestinationMatch, RuleEffect};
 use super::ranges::{INTERNET, Range};
 use super::regional::RegionalRouters;
 use super::view::PolicyView;
 use ipnet::IpNet;
 use quorumscale_state::{Authorized, Denied, Masquerade, Node, NodeId, State, Tag};
 use std::cell::RefCell;
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::{Arc, PoisonError};
 
 /// The policy-dependent parts of a peer's netmap entry.
@@ -41,6 +41,18 @@ pub(super) struct RouteAccess {
     direct: bool,
     /// The `via` tags of each rule that allows the route only through certain routers.
     via: Vec<Arc<[Tag]>>,
+}
+
+/// The parts of the rules that decide which of a router's routes the viewers in a class may use.
+#[derive(Debug, Default, PartialEq)]
+pub(super) struct RouteTerms<'v> {
+    is_connector: bool,
+    /// Each destination that the viewers may send to, its `via` tags, and whether it allows the exit routes.
+    outbound: Vec<(&'v DestinationMatch, &'v Arc<[Tag]>, bool)>,
+    /// The source ranges that may send to the viewers.
+    inbound: Vec<&'v BTreeSet<Range>>,
+    /// Whether every subnet may send to the viewers.
+    has_any_source: bool,
 }
 
 /// The access to each of a router's routes, keyed by viewer class and router.
@@ -192,46 +204,65 @@ impl PolicyView {
         };
         let class = class.class;
         let mut cache = self.route_access.lock().unwrap_or_else(PoisonError::into_inner);
-        let make = || routes.iter().map(|route| self.compute_route_access(class, classified, *route)).collect();
+        let make = || {
+            let terms = self.route_terms(class, classified);
+            routes.iter().map(|route| terms.access(*route)).collect::<Arc<[RouteAccess]>>()
+        };
         let access = cache.entry((class, peer)).or_insert_with(make);
         // A reader with an older state may pass different routes than the cached ones.
         if access.len() == routes.len() { access.clone() } else { make() }
     }
 
-    fn compute_route_access(&self, viewer: ClassId, peer: &ClassifiedDevice, route: IpNet) -> RouteAccess {
+    /// Selects the rules that concern a viewer and a router, so that they are not searched again for each route.
+    pub(super) fn route_terms(&self, viewer: ClassId, peer: &ClassifiedDevice) -> RouteTerms<'_> {
         let (from, router) = (&self.classes.class(viewer).traits, &self.classes.class(peer.class).traits);
         let program = &self.classes.program;
-        let (exit, range) = (is_exit(&route), Range::from(route));
-        let mut access = RouteAccess::default();
+        let mut terms = RouteTerms { is_connector: peer.device.connector, ..RouteTerms::default() };
         for compiled in router.rules.iter().map(|index| &program.rules[*index]) {
-            let is_app_only = matches!(compiled.effect, super::program::RuleEffect::Capabilities(_));
-            if exit && is_app_only || !compiled.source().is_some_and(|source| from.is_from(source)) {
+            if !compiled.source().is_some_and(|source| from.is_from(source)) {
                 continue;
             }
+            let has_packets = matches!(compiled.effect, RuleEffect::Packets(_));
             for target in compiled.targets.iter().filter(|target| target.is_at(&router.bits)) {
-                let covers_route = match &target.to {
-                    to if !exit => covers_subnet(to, &range, peer.device.connector),
+                let is_internet = match &target.to {
                     DestinationMatch::Everything | DestinationMatch::Internet => true,
                     DestinationMatch::Range(_) => target.via_exit_node,
-                    DestinationMatch::Devices => false,
+                    DestinationMatch::Devices => continue,
                 };
-                match (covers_route, target.via.is_empty()) {
-                    (true, true) => access.direct = true,
-                    (true, false) => access.via.push(target.via.clone()),
-                    (false, _) => {}
-                }
+                terms.outbound.push((&target.to, &target.via, has_packets && is_internet));
             }
         }
-        // Check the opposite direction, from the subnet to the viewer.
-        let sends = |source: usize| {
-            let spec = &program.sources[source];
-            spec.everywhere || spec.any || spec.ranges.iter().any(|other| other.overlaps(&range))
-        };
-        let mut inbound_rules = from.rules.iter().map(|index| &program.rules[*index]);
-        access.direct |= !exit
-            && inbound_rules.any(|compiled| {
-                compiled.source().is_some_and(sends) && compiled.targets.iter().any(|target| target.is_at(&from.bits))
-            });
+        for compiled in from.rules.iter().map(|index| &program.rules[*index]) {
+            let Some(spec) = compiled.source().map(|source| &program.sources[source]) else { continue };
+            let is_any = spec.everywhere || spec.any;
+            if (is_any || !spec.ranges.is_empty()) && compiled.targets.iter().any(|target| target.is_at(&from.bits)) {
+                terms.has_any_source |= is_any;
+                terms.inbound.push(&spec.ranges);
+            }
+        }
+        terms
+    }
+}
+
+impl RouteTerms<'_> {
+    /// Returns the number of comparisons for one route.
+    pub fn steps(&self) -> usize {
+        self.outbound.len() + self.inbound.iter().map(|ranges| ranges.len()).sum::<usize>()
+    }
+
+    fn access(&self, route: IpNet) -> RouteAccess {
+        let (exit, range) = (is_exit(&route), Range::from(route));
+        let mut access = RouteAccess::default();
+        for &(to, via, allows_exit) in &self.outbound {
+            let covers_route = if exit { allows_exit } else { covers_subnet(to, &range, self.is_connector) };
+            match (covers_route, via.is_empty()) {
+                (true, true) => access.direct = true,
+                (true, false) => access.via.push(Arc::clone(via)),
+                (false, _) => {}
+            }
+        }
+        let mut senders = self.inbound.iter().copied().flatten();
+        access.direct |= !exit && (self.has_any_source || senders.any(|other| other.overlaps(&range)));
         access
     }
 }

@@ -6,6 +6,7 @@ use super::super::bit_set::BitSet;
 use super::super::budget::{Budget, OverBudget};
 use super::super::dns_profiles::DnsProfile;
 use super::super::network_options::{NetworkOptions, RelayChanges};
+use super::super::peer_visibility::RouteTerms;
 use super::super::program::{RuleEffect, SourceMatch};
 use super::super::recording::SessionRecording;
 use super::super::sharing::ExternalTailnet;
@@ -46,7 +47,7 @@ impl<'c> Changes<'c> {
         let (viewers, has_via) = (self.viewers()?, views.iter().any(PolicyView::has_via));
         for (node, devices) in &viewers {
             self.add(devices, |view| of_node(view, *node, budget))?;
-            if has_via {
+            if has_via && self.routes_may_differ(*node)? {
                 self.add(devices, |view| routes(view, state, *node, false, budget))?;
             }
         }
@@ -74,7 +75,9 @@ impl<'c> Changes<'c> {
             if is_explained {
                 continue;
             }
-            self.add(devices, |view| routes(view, state, *node, true, budget))?;
+            if self.routes_may_differ(*node)? {
+                self.add(devices, |view| routes(view, state, *node, true, budget))?;
+            }
             if has_via && views[0].classes.routers.contains(node) {
                 budget.keep(views.iter().map(|view| view.classes.filter_bytes(*node)).sum())?;
                 if views[0].filter_of(*node) != views[1].filter_of(*node) {
@@ -83,6 +86,17 @@ impl<'c> Changes<'c> {
             }
         }
         Ok(())
+    }
+
+    /// Returns false if a node has the same terms at every router, which avoids listing thousands of routes for it.
+    fn routes_may_differ(&self, viewer: NodeId) -> Result<bool, OverBudget> {
+        let [old, new] = self.views;
+        for router in &old.classes.routers {
+            if terms(old, viewer, *router, self.budget)? != terms(new, viewer, *router, self.budget)? {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 
     /// Returns groups of nodes with the same settings, and an example of each. A router is never its own peer, so it
@@ -183,12 +197,12 @@ fn of_all_nodes(policy: &Policy) -> Settings {
         randomize_client_port: _,
         disable_ipv4: _,
         // These don't affect nodes, or are derived from other fields.
+        layout: _,
         tests: _,
         ssh_tests: _,
         tests_public_address: _,
         shows_groups: _,
         warnings: _,
-        layout: _,
         has_postures: _,
         tested_attributes: _,
         size: _,
@@ -259,8 +273,8 @@ fn routes(
     let peers = view.classes.routers.iter().filter(|id| **id != viewer && view.reach_each_other(viewer, **id));
     for router in peers.filter_map(|id| state.node(*id)) {
         let (name, served) = (&router.given_name, state.effective_routes(router));
-        let rules = view.classes.traits_of(router.id).map_or(0, |traits| traits.rules.len());
-        budget.spend(served.len() * (50 + 4 * rules))?;
+        let steps = terms(view, viewer, router.id, budget)?.map_or(0, |terms| terms.steps());
+        budget.spend(served.len() * (50 + 4 * steps))?;
         budget.keep(100 + 40 * served.len())?;
         let (exits, subnets): (Vec<IpNet>, Vec<IpNet>) = if is_exact {
             let PeerVisibility { exits, routes, .. } = view.visibility(state, viewer, router);
@@ -273,6 +287,23 @@ fn routes(
         all.extend(subnets.iter().map(|route| format!("the route to {route} through {name}")));
     }
     Ok(all)
+}
+
+/// Returns the terms on which a node may use a router's routes, or `None` if the router is not its peer.
+fn terms<'v>(
+    view: &'v PolicyView,
+    viewer: NodeId,
+    router: NodeId,
+    budget: &Budget,
+) -> Result<Option<RouteTerms<'v>>, OverBudget> {
+    budget.spend(10)?;
+    let (Some(class), Some(peer)) = (view.class_of(viewer), view.classes.classified(router)) else { return Ok(None) };
+    if viewer == router || !view.reach_each_other(viewer, router) {
+        return Ok(None);
+    }
+    let rules = |class| view.classes.class(class).traits.rules.len();
+    let terms = view.route_terms(class, peer);
+    budget.spend(2 * (rules(class) + rules(peer.class) + terms.steps())).map(|()| Some(terms))
 }
 
 /// Returns a node's access to the same user's nodes. Permits don't cover the postures of these rules, because nodes of

@@ -1,6 +1,7 @@
 use super::super::tests::{run, tailnet};
 use super::*;
-use quorumscale_state::{Command, NodeId};
+use quorumscale_state::{Command, NodeId, Owner, Registration, SecretHash};
+use quorumscale_tailcfg::{CapVer, Hostinfo, MachineKey, NodeKey};
 
 /// Returns a state with nodes for alice, bob and carol (1 to 3) and a tagged server (4).
 fn world() -> State {
@@ -102,4 +103,40 @@ fn covers_ssh_and_capabilities() {
     );
     let app = policy(r#""grants": [{"src": ["bob@"], "dst": ["tag:server"], "app": {"example.com/cap/edit": [{}]}}]"#);
     assert_eq!(changes(&grants(&[]), &app), ["bob's machines gain example.com/cap/edit at tag:server"]);
+}
+
+#[test]
+fn unchanged_routes_are_not_listed_for_each_user() {
+    let names: Vec<String> = (0..100).map(|n| format!("u{n}")).collect();
+    let mut state = tailnet(&names.iter().map(String::as_str).collect::<Vec<_>>());
+    let (prefix, hash) = (String::from("router"), SecretHash::of("router"));
+    let key = Command::CreatePreAuthKey {
+        prefix: prefix.clone(),
+        hash,
+        owner: Owner::Tags(["tag:server".parse().expect("valid tag")].into()),
+        reusable: false,
+        ephemeral: false,
+        expiration: None,
+        note: Default::default(),
+        preapproved: false,
+    };
+    run(&mut state, key);
+    let routes: Vec<String> = (0..1000).map(|n| format!("10.1.{}.{}/32", n / 100, n % 100 * 2)).collect();
+    let report = serde_json::json!({"Hostname": "router", "RoutableIPs": routes});
+    let hostinfo = Hostinfo::parse(&report.to_string()).expect("a valid Hostinfo");
+    let routes = hostinfo.routable_ips.iter().copied().collect();
+    let registration = Registration::new(MachineKey([250; 32]), NodeKey([250; 32]), hostinfo, CapVer(142));
+    run(&mut state, Command::RegisterWithKey { prefix, hash, registration });
+    run(&mut state, Command::SetApprovedRoutes { id: NodeId(101), routes });
+    let before = policy(
+        r#""grants": [{"src": ["autogroup:member"], "dst": ["autogroup:self"], "ip": ["*"]},
+        {"src": ["autogroup:member"], "dst": ["lan"], "via": ["tag:server"], "ip": ["*"]},
+        {"src": ["u1@"], "dst": ["tag:new"], "ip": ["8080"]}]"#,
+    );
+    for (after, is_changed) in [(before.replace("8080", "8081"), true), (format!("// A comment.\n{before}"), false)] {
+        // Listing the routes for each user takes more than twice as many steps.
+        let budget = Budget::with_limits(5_000_000, 1 << 30);
+        let found = compare_within(&before, &after, &state, &[], &budget).expect("both policies are valid");
+        assert!(found.is_complete && found.changes.is_empty() != is_changed, "{after}");
+    }
 }

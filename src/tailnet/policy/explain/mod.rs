@@ -4,8 +4,8 @@
 //! same code that renders them for clients. The responsible rule is found by repeating the query against single-rule
 //! policies, so an explanation cannot differ from the actual behavior. Only the queried nodes and their routers are
 //! evaluated, with only the routes to the queried addresses, so the cost grows with the number of rules, not with the
-//! size of the tailnet. For a query about many nodes, `pairs.rs` selects one pair for each pair of classes. A
-//! filter alone doesn't decide for plain WireGuard peers and exit nodes, so `exceptions.rs` checks the client's netmap.
+//! size of the tailnet. For a query about many nodes, `pairs.rs` selects one pair for each pair of classes. Access
+//! to a plain WireGuard peer or an exit node also depends on the client's netmap, which `exceptions.rs` checks.
 
 mod access;
 mod apps;
