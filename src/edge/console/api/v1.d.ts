@@ -408,6 +408,9 @@ export interface components {
         [key: string]: unknown;
       };
     };
+    CheckClientUpdatesRequestBody: {
+      nodeIds: (string | number)[];
+    };
     CheckPolicyRequestBody: {
       policy?: string | null;
     };
@@ -431,6 +434,11 @@ export interface components {
       status: components["schemas"]["ClientUpdateStatus"];
     };
     ClientUpdateStatus: "ready" | "updating" | "disabled" | "unsupported" | "offline" | "unavailable";
+    ClientUpdates: {
+      nodes: {
+        [key: string]: components["schemas"]["ClientUpdate"];
+      };
+    };
     ClusterAnswer: {
       answered_by: number;
       archive?: components["schemas"]["ArchiveStatus"];
@@ -1744,6 +1752,7 @@ export interface components {
       "POST /auth/approve": components["schemas"]["AuthApproveRequestBody"];
       "POST /auth/register": components["schemas"]["AuthRegisterRequestBody"];
       "POST /auth/reject": components["schemas"]["AuthRejectRequestBody"];
+      "POST /client_updates/check": components["schemas"]["CheckClientUpdatesRequestBody"];
       "POST /cluster/invitation": components["schemas"]["CreateInvitationRequestBody"];
       "POST /cluster/leader": components["schemas"]["TransferLeaderRequestBody"];
       "POST /cluster/member": components["schemas"]["AddMemberRequestBody"];
@@ -1891,6 +1900,7 @@ export interface components {
       "POST /auth/reject": components["schemas"]["Empty"];
       "GET /auth/server": components["schemas"]["LoginServer"];
       "GET /auth/status": components["schemas"]["AuthStatus"];
+      "POST /client_updates/check": components["schemas"]["ClientUpdates"];
       "GET /cluster": components["schemas"]["ClusterAnswer"];
       "GET /cluster/activity": components["schemas"]["Activity"];
       "POST /cluster/backups": components["schemas"]["RequestedBackup"];
@@ -2555,6 +2565,7 @@ export interface components {
       isNamedInPolicy: boolean;
       lockKeys: string[];
       taggedNodes: components["schemas"]["UserAsset"][];
+      withoutCreator: components["schemas"]["UserAsset"][];
     };
     UserEndDate: {
       endsAt: string;
