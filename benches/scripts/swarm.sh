@@ -94,7 +94,10 @@ measure_swarm() {
 # run_phases NODES
 run_phases() {
   local features connected=$((${CONNECTED:-$1} < $1 ? ${CONNECTED:-$1} : $1))
-  local options=(--nodes "$1" --rounds "${ROUNDS:-30}" --idle "${IDLE:-10}s" --until "${UNTIL:-storm}" --wait 10m --keep)
+  local last=${UNTIL:-storm}
+  local options=(--nodes "$1" --until "$last" --wait 10m --keep)
+  [ "$last" = join ] || options+=(--idle "${IDLE:-10}s")
+  [[ $last = join || $last = connect ]] || options+=(--rounds "${ROUNDS:-30}")
   read -ra features <<<"${FEATURES:-}"
   fresh_cluster
   if [ -n "${POLICY:-}" ]; then
@@ -109,7 +112,7 @@ run_phases() {
   [ -z "${RECONNECTS:-}" ] || options+=(--reconnects "$RECONNECTS")
   [ -z "${SINGLE_USE:-}" ] || options+=(--single-use)
   if ((connected / (replicas - 1) <= clients_each)); then
-    options+=(--storm "$root/tools/bench kill-leader $cluster")
+    [ "$last" != storm ] || options+=(--storm "$root/tools/bench kill-leader $cluster")
   else
     say "not killing the leader: with $(ulimit -n) open files each, the other replicas could not accept its clients"
   fi

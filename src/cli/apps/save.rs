@@ -126,7 +126,7 @@ pub(super) async fn run(context: &mut Context<'_>, args: Save, is_new: bool) -> 
     }
     let verb = if is_new { "created" } else { "updated" };
     context.show(sanitize(&format!("Application {} {verb}: {}", saved.app.name, saved.app.url)), &saved)?;
-    if args.changes_route() { args.wait.until_ready(context, &saved.app.name).await } else { Ok(()) }
+    args.wait.until_ready(context, &saved.app.name, args.changes_route()).await
 }
 
 fn warn(context: &mut Context<'_>, result: &AppResult) {

@@ -15,15 +15,16 @@ use std::time::{Duration, Instant};
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// How long a failure must last. A new target takes a moment to receive the rule that admits the ingress.
 const FAILURE_GRACE: Duration = Duration::from_secs(10);
-const RETRY_WAIT: Duration = Duration::from_secs(180);
+const DEFAULT_WAIT: Duration = Duration::from_secs(180);
 /// The status includes DNS queries and health checks.
 const MIN_TIMEOUT: Duration = Duration::from_secs(15);
 
 #[derive(Debug, Args)]
 pub(super) struct Wait {
-    /// Maximum time to wait until the application is ready, or 0 to skip waiting
-    #[arg(long, value_name = "duration", default_value = "3m", value_parser = parse_wait)]
-    wait: Duration,
+    /// Maximum time to wait until the application is ready, or 0 to skip waiting (default: 3m, or 0 for a change that
+    /// cannot affect it)
+    #[arg(long, value_name = "duration", value_parser = parse_wait)]
+    wait: Option<Duration>,
 }
 
 #[derive(Debug, Args)]
@@ -44,7 +45,7 @@ pub(super) async fn run(context: &mut Context<'_>, Status { name, retry }: Statu
     let client = context.client()?.with_min_timeout(MIN_TIMEOUT);
     if retry {
         let _: Value = client.send("retrying the certificate", V1::retryAppCertificate.at([&name]), &json!({})).await?;
-        let status = follow(context, &client, &name, RETRY_WAIT).await?;
+        let status = follow(context, &client, &name, DEFAULT_WAIT).await?;
         context.show(render(context, &status), &status)?;
         return require_ready(context, &name, &status);
     }
@@ -54,12 +55,18 @@ pub(super) async fn run(context: &mut Context<'_>, Status { name, retry }: Statu
 
 impl Wait {
     /// Prints the progress of a saved application to standard error, and fails unless it becomes ready.
-    pub(super) async fn until_ready(&self, context: &mut Context<'_>, name: &str) -> Result<(), Error> {
-        if self.wait.is_zero() {
+    pub(super) async fn until_ready(
+        &self,
+        context: &mut Context<'_>,
+        name: &str,
+        by_default: bool,
+    ) -> Result<(), Error> {
+        let wait = self.wait.unwrap_or(if by_default { DEFAULT_WAIT } else { Duration::ZERO });
+        if wait.is_zero() {
             return Ok(());
         }
         let client = context.client()?.with_min_timeout(MIN_TIMEOUT);
-        let status = follow(context, &client, name, self.wait).await;
+        let status = follow(context, &client, name, wait).await;
         let status = status.inspect_err(|_| context.warn("the application is saved, but its status is unknown"))?;
         let text = if status.state == AppState::Ready { headline(&status) } else { render(context, &status) };
         context.eprintln(&text);

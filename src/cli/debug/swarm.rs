@@ -29,7 +29,7 @@ pub(super) struct Swarm {
     servers: Vec<Vec<String>>,
     /// Reusable auth key or file:PATH, or @FILE with one single-use key per line
     #[arg(long, value_name = "string", default_value = "", hide_default_value = true)]
-    #[arg(value_parser = crate::cli::secret::text)]
+    #[arg(value_parser = crate::cli::secret::text, conflicts_with_all = ["user", "single_use"])]
     auth_key: String,
     /// User to create an ephemeral auth key for, instead of --auth-key
     #[arg(short, long, value_name = "user", default_value = "0", value_parser = identifier::parse)]
@@ -52,12 +52,12 @@ pub(super) struct Swarm {
     /// Number of concurrent registrations and initial map requests
     #[arg(long, value_name = "uint", default_value = "32", value_parser = go_format::uint)]
     concurrency: u64,
-    /// Number of changes of each kind to measure
-    #[arg(long, value_name = "uint", default_value = "30", value_parser = go_format::uint)]
-    rounds: u64,
-    /// Number of nodes that disconnect and reconnect
-    #[arg(long, value_name = "uint", default_value = "10", value_parser = go_format::uint)]
-    flaps: u64,
+    /// Number of changes of each kind to measure (default: 30)
+    #[arg(long, value_name = "uint", value_parser = go_format::uint)]
+    rounds: Option<u64>,
+    /// Number of nodes that disconnect and reconnect (default: 10)
+    #[arg(long, value_name = "uint", value_parser = go_format::uint)]
+    flaps: Option<u64>,
     /// Number of reconnects for measuring the servers' CPU time per reconnect
     #[arg(long, value_name = "uint", value_parser = go_format::uint)]
     reconnects: Option<u64>,
@@ -119,9 +119,7 @@ async fn perform(context: &mut Context<'_>, args: Swarm) -> Result<(), Error> {
     let nodes = bounded("--nodes", args.nodes, MAX_NODES)?;
     let reconnects = args.reconnects.map(|count| bounded("--reconnects", count, MAX_RECONNECTS)).transpose()?;
     let workday = workday(&args)?;
-    if (reconnects.is_some() || workday.is_some()) && until(&args.until)? == LastPhase::Join {
-        return Err(Error::message("--reconnects and --workday need connected nodes: use --until connect"));
-    }
+    check_phases(&args)?;
     let servers = servers(&args).await?;
     let connected = bounded("--connected", args.connected.unwrap_or(args.nodes), args.nodes)?;
     let prefix = match args.prefix.as_str() {
@@ -137,8 +135,8 @@ async fn perform(context: &mut Context<'_>, args: Swarm) -> Result<(), Error> {
         is_fleet: args.policy.is_some() || args.assume_fleet,
         nodes,
         concurrency: bounded("--concurrency", args.concurrency, 10_000)?,
-        rounds: bounded("--rounds", args.rounds, 10_000)?,
-        flaps: usize::try_from(args.flaps).unwrap_or(usize::MAX),
+        rounds: bounded("--rounds", args.rounds.unwrap_or(30), 10_000)?,
+        flaps: usize::try_from(args.flaps.unwrap_or(10)).unwrap_or(usize::MAX),
         reconnects: reconnects.unwrap_or(0),
         workday,
         idle: time("--idle", &args.idle)?,
@@ -184,6 +182,28 @@ async fn perform(context: &mut Context<'_>, args: Swarm) -> Result<(), Error> {
         ));
     }
     is_clean
+}
+
+/// Rejects a flag for a phase that would not run.
+fn check_phases(args: &Swarm) -> Result<(), Error> {
+    if !time("--watch", &args.watch)?.is_zero() && args.storm.is_empty() {
+        return Err(Error::message("--watch needs a storm to watch: add --storm"));
+    }
+    for (flag, is_given, phase) in [
+        ("--connected", args.connected.is_some(), "connect"),
+        ("--idle", !time("--idle", &args.idle)?.is_zero(), "connect"),
+        ("--reconnects", args.reconnects.is_some(), "connect"),
+        ("--workday", args.workday.is_some(), "connect"),
+        ("--rounds", args.rounds.is_some(), "fanout"),
+        ("--flaps", args.flaps.is_some_and(|flaps| flaps > 0), "storm"),
+        ("--storm", !args.storm.is_empty(), "storm"),
+    ] {
+        if is_given && until(&args.until)? < until(phase)? {
+            let last = &args.until;
+            return Err(Error::message(format!("{flag} has no effect with --until {last}: use --until {phase}")));
+        }
+    }
+    Ok(())
 }
 
 fn workday(args: &Swarm) -> Result<Option<WorkdayPlan>, Error> {

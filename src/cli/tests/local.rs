@@ -411,7 +411,12 @@ fn swarm_validates_flags_and_remote_targets() {
         ("--auth-key x --reconnects 0", "--reconnects 0: must be between 1 and"),
         ("--auth-key x --workday 0s", "--workday 0s: must be between 1s and 7d"),
         ("--auth-key x --workday 1m --workday-pace 1s", "--workday-pace 1s: must be between --workday and 7d"),
-        ("--auth-key x --workday 1m --until join", "need connected nodes"),
+        ("--auth-key x --workday 1m --until join", "--workday has no effect with --until join: use --until connect"),
+        ("--auth-key x --rounds 2 --until connect", "use --until fanout"),
+        ("--auth-key x --storm true --until fanout", "use --until storm"),
+        ("--auth-key x --watch 1s", "add --storm"),
+        ("--auth-key x --single-use", "single-use"),
+        ("--auth-key x --user alice", "user"),
         ("--auth-key x --nodes 0", "--nodes 0: must be between 1 and"),
     ];
     for (flags, message) in cases {

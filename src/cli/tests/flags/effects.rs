@@ -53,11 +53,10 @@ fn bypass_flags_warn_that_the_server_is_used() {
 
 #[test]
 fn wait_decides_whether_an_applications_status_is_read() {
-    for verb in ["create", "update"] {
+    for verb in ["create wiki --domain wiki.example.com --target web:80", "update wiki --title Wiki"] {
         for (wait, is_read) in [("0", false), ("1ms", true)] {
             let fake = Fake::new(|request| (200, response(&request.line).unwrap_or_default().to_string()));
-            call(&format!("--force apps {verb} wiki --domain wiki.example.com --target web:80 --wait {wait}"))
-                .at(&fake);
+            call(&format!("--force apps {verb} --wait {wait}")).at(&fake);
             assert_eq!(
                 fake.lines().iter().any(|line| line.ends_with("/status")),
                 is_read,
