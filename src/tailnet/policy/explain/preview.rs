@@ -18,7 +18,7 @@ use super::{ExplainError, Explainer, PolicyInput};
 use quorumscale_state::{Owner, ServiceName, State, policy_names};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
 
 /// The end of a connection to list the rules for.
@@ -82,8 +82,13 @@ pub fn preview<'p>(
         ends.iter().partition(|(owner, _)| matches!(owner, Some(Owner::User(_))));
     let mut endpoints = Vec::new();
     for (ends, is_personal) in [(personal, true), (others, false)].into_iter().filter(|(ends, _)| !ends.is_empty()) {
-        let mut selectors = BitSet::default();
+        let (mut selectors, mut users) = (BitSet::default(), BTreeSet::new());
         for owner in ends.iter().filter_map(|(owner, _)| owner.as_ref()) {
+            if let Owner::User(user) = owner
+                && !users.insert(*user)
+            {
+                continue;
+            }
             selectors.add(&membership.of_owner(owner));
             budget.spend(100 + selectors.bytes() / 8)?;
         }

@@ -12,6 +12,7 @@ use quorumscale_state::lookup::UserLookupError;
 use quorumscale_state::{Node, NodeAccess, NodeId, Owner, State, User, UserId, policy_names};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use std::collections::HashSet;
 use std::net::IpAddr;
 
 /// An endpoint of a connection.
@@ -158,7 +159,19 @@ impl Explainer<'_> {
     fn named(&self, alias: Alias, notes: &mut Vec<String>) -> Vec<Subject> {
         let membership = Membership::new(std::iter::once(alias.clone()), &self.policy.names, &self.users);
         let includes = membership.includes(&alias);
-        self.owned(|owner| includes(&membership.of_owner(owner)), notes)
+        // Resolving a user's names is slow, so it is not repeated for each node.
+        let users: HashSet<UserId> = match alias {
+            Alias::Tag(_) | Alias::Tagged => HashSet::new(),
+            _ => {
+                let ids = self.users.iter().map(|user| user.id);
+                ids.filter(|id| includes(&membership.of_owner(&Owner::User(*id)))).collect()
+            }
+        };
+        let is_owner = |owner: &Owner| match owner {
+            Owner::User(user) => users.contains(user),
+            Owner::Tags(_) => includes(&membership.of_owner(owner)),
+        };
+        self.owned(is_owner, notes)
     }
 
     fn owned(&self, is_owner: impl Fn(&Owner) -> bool, notes: &mut Vec<String>) -> Vec<Subject> {
