@@ -53,12 +53,13 @@ def wait_until(description: str, is_done: Callable[[], bool]) -> None:
 
 
 class Replica:
-    """A replica's files. Only replica 1 starts a cluster."""
+    """A replica without data. Only replica 1 starts a cluster."""
 
     def __init__(self, directory: pathlib.Path, number: int = 1) -> None:
         self.directory, self.host, self.pid, self.started = directory, f"127.0.0.{number}", 0, 0.0
         self.secret = directory.parent / "secret"
-        directory.mkdir(exist_ok=True)
+        shutil.rmtree(directory, ignore_errors=True)
+        directory.mkdir()
         config = {
             "server_url": "http://127.0.0.1:8080",
             "listen_addr": f"{self.host}:8080",
@@ -199,7 +200,7 @@ def measure(work: pathlib.Path) -> dict[str, Cost]:
         first.wait_until_healthy()
         costs["start"] = first.cost()
         costs |= first.measure_both("backup save", "backup", "save", *backup)
-    costs["backup restore"] = restored.measure_cli("backup", "restore", *backup, "--production")
+    costs["backup restore"] = restored.measure_cli("backup", "restore", *backup)
     # A restored replica has no log, so it sends a snapshot to a new one.
     with restored.running(), second.running():
         restored.wait_until_healthy()
@@ -209,8 +210,6 @@ def measure(work: pathlib.Path) -> dict[str, Cost]:
     with empty.running():
         empty.wait_until_healthy()
         costs |= empty.measure_both("import headscale", *import_arguments(work))
-    for replica in (first, restored, second, empty):
-        shutil.rmtree(replica.directory)
     return costs
 
 
