@@ -17,6 +17,7 @@ import json
 import os
 import pathlib
 import shutil
+import socket
 import sqlite3
 import statistics
 import subprocess
@@ -101,6 +102,10 @@ class Replica:
                 return connection.getresponse().status == 200
             except OSError:
                 return False
+
+    def accepts_peers(self) -> bool:
+        with socket.socket() as probe:
+            return probe.connect_ex((self.host, 7946)) == 0
 
     @contextlib.contextmanager
     def running(self) -> Iterator[None]:
@@ -204,6 +209,7 @@ def measure(work: pathlib.Path) -> dict[str, Cost]:
     # A restored replica has no log, so it sends a snapshot to a new one.
     with restored.running(), second.running():
         restored.wait_until_healthy()
+        wait_until("the new replica to listen", second.accepts_peers)
         restored.cli("cluster", "add", "2", "127.0.0.2:7946")
         second.wait_until_healthy()
         costs["a new replica, which installs a snapshot"] = second.cost()
