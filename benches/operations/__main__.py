@@ -9,6 +9,7 @@ import os
 import pathlib
 import shutil
 import sys
+import time
 
 import cases
 import sink
@@ -23,6 +24,8 @@ SCALES = [1, 10]
 SEED = int(os.environ.get("SEED", "1"))
 RUNS = int(os.environ.get("RUNS", "2"))
 JUDGES_WALL_TIME = os.environ.get("CLOCK") != "cpu"
+# A scheduled backup starts five seconds after the server, and would count toward some step.
+STARTUP_TASKS_SECONDS = 7
 SINKS = {"sink": f"http://127.0.0.1:{sink.start(sink.Http)}/", "smtp_port": str(sink.start(sink.Smtp))}
 problems: list[str] = []
 
@@ -50,6 +53,7 @@ def measure(scale: int) -> dict[cases.Step, Cost]:
         problems.extend(f"{name} has no case in benches/operations/cases" for name in declared.missing(steps))
         problems.extend(f"{name} is skipped, but does not exist" for name in skipped(steps) if name not in declared.patterns)
         runner = cases.Runner(server, browser, json.loads((directory / "values.json").read_text()) | SINKS)
+        time.sleep(STARTUP_TASKS_SECONDS)
         server.wait_until_idle()
         for step in steps:
             if step.verb == "skip":

@@ -34,7 +34,9 @@ WAIT_UNTIL_LOADED = """
   // One response can lead to the next request.
   for (let quiet = 0; quiet < 3; quiet = isLoaded() ? quiet + 1 : 0) await new Promise(requestAnimationFrame);
   const calls = performance.getEntriesByType("resource").filter(({ name }) => name.includes("/api/"));
-  return { size: calls.reduce((sum, { decodedBodySize }) => sum + decodedBodySize, 0), refused: window.refused };"""
+  // Whether a page has already reloaded its data depends on timing, so each URL counts once.
+  const sizes = new Map(calls.map(({ name, decodedBodySize }) => [name, decodedBodySize]));
+  return { size: sizes.values().reduce((sum, size) => sum + size, 0), refused: window.refused };"""
 
 
 class Browser:
