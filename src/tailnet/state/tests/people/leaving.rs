@@ -104,9 +104,14 @@ fn transferred_key_keeps_registering_nodes_for_the_same_user() {
 
 #[test]
 fn deleted_user_needs_approval_after_they_have_left_the_trash() {
+    use quorumscale_state::trash::{TrashEdit, TrashLimits};
     let endings: [fn(&mut World); 2] = [
-        |world| _ = world.edit(Command::Trash(quorumscale_state::trash::TrashEdit::Empty)).unwrap(),
-        |world| (0..12).for_each(|_| advance(world, YEAR / 12)),
+        |world| _ = world.edit(Command::Trash(TrashEdit::Empty)).unwrap(),
+        |world| {
+            let limits = TrashLimits { retention: Duration::from_secs(100), max_bytes: 1 << 20 };
+            world.edit(Command::Trash(TrashEdit::SetLimits(limits))).unwrap();
+            advance(world, 100);
+        },
     ];
     let logins = [("1", "new@example.com", true), ("2", "Carol@example.com", true), ("2", "dan@example.com", false)];
     for format in [PREVIOUS_FORMAT, COMMAND_FORMAT] {
