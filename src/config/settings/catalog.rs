@@ -500,10 +500,10 @@ declare! {
     }
     "Cluster" for Admin, manual("guides/operations") {
         SERVER_URL: Text = "server_url", Derived("the address in listen_addr"),
-            "The URL in login links. Clients that use plain HTTP reconnect only to private or loopback IP addresses, \
-             so use HTTPS with a name. Nodes keep the URL that they logged in with.",
+            "The URL in login links. With plain HTTP and a name or a public address, clients also need port 443 to \
+             reconnect. Nodes keep the URL that they logged in with.",
             example("http://127.0.0.1:8080"), in_headscale(), label("Server URL"),
-            help("The address for new logins. A DNS name needs HTTPS."), manual("guides/client-access");
+            help("The address for new logins."), manual("guides/client-access");
         CONSOLE_ALLOW_HTTP: Boolean = "console.allow_http", Value("false"),
             "Accepts passwords and console sessions over plain HTTP from other machines. Anyone on the network can then \
              read them.",
