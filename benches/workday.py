@@ -43,6 +43,8 @@ RESOURCES: dict[str, tuple[str, Callable[[list[float]], float], float, float]] =
     "cpu_percent": ("CPU, % of a core", statistics.mean, 1.2, 1),
     "disk_mib": ("disk, MiB", max, 1.05, 1),
 }
+# The heap is judged by its trend over the last third instead, because medians hide slow, steady growth.
+HEAP_SHARE, HEAP_MARGIN_MIB = 0.02, 1
 
 
 def cli(*arguments: str, replica: int = 1) -> str:
@@ -232,7 +234,7 @@ def print_table(header: list[str], rows: list[list[Any]]) -> None:
 
 
 def print_resources(samples: list[dict[str, float]]) -> bool:
-    """Prints each replica's usage over time. Returns true if all of it has leveled off."""
+    """Prints each replica's usage over time. Returns true if CPU and disk usage have leveled off."""
     rows = []
     for key, (label, combine, factor, margin) in RESOURCES.items():
         for replica in REPLICAS:
@@ -247,26 +249,31 @@ def print_resources(samples: list[dict[str, float]]) -> bool:
                 growth, verdict = None, "no data"
             else:
                 growth, verdict = after - before, "level" if after <= before * factor + margin else "growing"
+            if key == "memory_mib":
+                verdict = "see the trend"
             eighths = [between(n / 8, (n + 1) / 8) for n in range(8)]
             rows.append([f"{label}, replica {replica}", *eighths, growth, verdict])
     times = [f"{DURATION * n / 8 / 60:.3g} min" for n in range(1, 9)]
     print_table(["period until", *times, "fourth quarter minus third", "verdict"], rows)
-    return all(row[-1] == "level" for row in rows)
+    return all(row[-1] in ("level", "see the trend") for row in rows)
 
 
-def print_heap_trend(samples: list[dict[str, float]]) -> None:
-    """Prints the Theil-Sen slope of each replica's heap, which the peaks of backups and compactions don't distort."""
+def print_heap_trend(samples: list[dict[str, float]]) -> bool:
+    """Prints each heap's Theil-Sen slope, which the peaks of backups don't distort. Returns true if all are level."""
     rows = []
     for replica in REPLICAS:
         last = [it for it in samples if it["replica"] == replica and it["seconds"] >= DURATION * 2 / 3]
         if len(last) < 2:
-            rows.append([f"replica {replica}", None, None, None])
+            rows.append([f"replica {replica}", None, None, None, "no data"])
             continue
         pairs = itertools.combinations(last, 2)
         slope = statistics.median((b["memory_mib"] - a["memory_mib"]) / (b["seconds"] - a["seconds"]) for a, b in pairs)
         heap = statistics.median(it["memory_mib"] for it in last)
-        rows.append([f"replica {replica}", heap, f"{slope * 60:+.2f}", f"{100 * slope * DURATION / 3 / heap:+.1f}"])
-    print_table(["heap in the last third", "median, MiB", "trend, MiB per minute", "trend over the third, %"], rows)
+        growth = slope * DURATION / 3
+        verdict = "level" if growth <= heap * HEAP_SHARE + HEAP_MARGIN_MIB else "growing"
+        rows.append([f"replica {replica}", heap, f"{slope * 60:+.2f}", f"{100 * growth / heap:+.1f}", verdict])
+    print_table(["heap in the last third", "median, MiB", "trend, MiB per minute", "growth, %", "verdict"], rows)
+    return all(row[-1] == "level" for row in rows)
 
 
 def report() -> None:
@@ -290,7 +297,7 @@ def report() -> None:
         rows.append([group.replace("_", " "), day[group]["nodes"], *hourly, *(kib * DURATION / 3600 for kib in hourly)])
     print_table(["KiB received per node", "nodes", "per hour, p50", "p99", "whole run, p50", "p99"], rows)
     is_level = print_resources(tools["samples"])
-    print_heap_trend(tools["samples"])
+    is_level &= print_heap_trend(tools["samples"])
     print(f"\nScheduled backups and archived changes use {disk_mib(DIRECTORY / 'backups'):.1f} MiB.")
     for complaint in swarm["complaints"]:
         print(f"warning: {complaint}")
