@@ -408,6 +408,10 @@ fn follow_user(txn: &mut Transaction, id: UserId) -> Result<bool, Refused> {
     {
         bind_labels(txn, &|state, label, _| is_assigned(state, user, label).then_some(id));
     }
+    // The user may have been restored from the trash.
+    if before.is_none() {
+        unknown_creators::follow_user(txn, id)?;
+    }
     let Some(before) = before.filter(|_| !txn.merged.contains(&id)) else { return Ok(false) };
     // A removed provider grants no roles, but that is not a decision about this person.
     let is_decided = admission::of(txn, id) != Err(admission::Exclusion::ProviderRemoved);

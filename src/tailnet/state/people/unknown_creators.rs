@@ -1,12 +1,13 @@
 //! Handles the credentials of earlier releases whose creator neither their records nor the audit log name.
 //!
 //! Any of the admins at the time of the upgrade may have created one, so it gets [`notice`] when one of them leaves.
+//! The notice ends when all of them are admins again.
 
 use super::issuance::{self, Issuance};
 use super::notice::{self, Doubt};
 use super::{assets, chain, directory, suspension};
 use crate::apply::Transaction;
-use crate::{Actor, Refused, Role, UserConflict, UserId};
+use crate::{Actor, Refused, Role, State, UserConflict, UserId};
 use std::collections::BTreeSet;
 
 /// Records the admins as the possible creators of those credentials, and of everything that was created with them.
@@ -28,7 +29,7 @@ pub(crate) fn presume(txn: &mut Transaction) {
     let deleted = directory::deleted::all(txn).map(|(_, it, _)| (it.user.id, it.user.access.role));
     let admins: BTreeSet<UserId> =
         present.chain(deleted).filter(|(_, role)| *role == Role::Admin).map(|(id, _)| id).collect();
-    let has_leaver = admins.iter().any(|id| txn.user(*id).is_none_or(|user| user.is_disabled()));
+    let has_leaver = admins.iter().any(|id| !is_admin(txn, *id));
     for row in chain::with_descendants(txn, unknown) {
         issuance::edit_row(txn, &row, |issuance| issuance.possible_creators.clone_from(&admins));
         if has_leaver {
@@ -47,6 +48,9 @@ pub(super) fn follow_user(txn: &mut Transaction, id: UserId) -> Result<(), Refus
         if caller.notice.is_some() && caller.possible_creators.contains(&id) {
             return Err(UserConflict::OwnComeback(id).into());
         }
+        if new == Some(Role::Admin) {
+            after_return(txn, id);
+        }
     }
     Ok(())
 }
@@ -55,4 +59,16 @@ pub(super) fn after_leaving(txn: &mut Transaction, admin: UserId) {
     for (row, _) in txn.tables.issuances.clone().iter().filter(|(_, it)| it.possible_creators.contains(&admin)) {
         notice::give(txn, row, Doubt::UnknownCreator);
     }
+}
+
+fn after_return(txn: &mut Transaction, admin: UserId) {
+    for (row, stored) in txn.tables.issuances.clone().iter().filter(|(_, it)| it.possible_creators.contains(&admin)) {
+        if stored.possible_creators.iter().all(|id| is_admin(txn, *id)) {
+            issuance::edit_row(txn, row, |it| it.notice = it.notice.filter(|it| it.doubt != Doubt::UnknownCreator));
+        }
+    }
+}
+
+fn is_admin(state: &State, id: UserId) -> bool {
+    state.user(id).is_some_and(|user| !user.is_disabled() && user.access.role == Role::Admin)
 }

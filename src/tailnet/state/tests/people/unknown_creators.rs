@@ -89,6 +89,33 @@ fn admin_who_left_before_the_upgrade_cannot_use_the_notice_to_return() {
 }
 
 #[test]
+fn notice_ends_when_all_admins_are_back() {
+    let absences: [fn(&mut World, bool); 3] = [
+        |world, is_away| _ = world.ok(disable(BOB, is_away)),
+        |world, is_away| set_role(world, BOB, if is_away { Role::Member } else { Role::Admin }),
+        |world, is_away| {
+            let outcome = if is_away { world.edit(Command::DeleteUser { id: BOB }) } else { restore(world, BOB) };
+            outcome.unwrap();
+        },
+    ];
+    for (number, set_away) in absences.into_iter().enumerate() {
+        let mut world = with_admin_bob(PREVIOUS_FORMAT);
+        set_role(&mut world, ALICE, Role::Admin);
+        let key = api_key(&mut world, None, "");
+        upgrade(&mut world);
+        set_away(&mut world, true);
+        world.ok(disable(ALICE, true));
+        world.ok(disable(ALICE, false));
+        assert_eq!(deadlines(&world.state).len(), 1, "absence {number}");
+
+        set_away(&mut world, false);
+        assert!(deadlines(&world.state).is_empty(), "absence {number}");
+        advance(&mut world, NOTICE + HOUR);
+        assert!(works(&world, key), "absence {number}");
+    }
+}
+
+#[test]
 fn later_notice_does_not_revive_the_credentials_of_the_handover() {
     let mut world = with_admin_bob(PREVIOUS_FORMAT);
     let bobs_key = api_key(&mut world, None, "bob");
