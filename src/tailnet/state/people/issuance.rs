@@ -55,7 +55,7 @@ pub(crate) struct Issuance {
     /// The rows of the default tailnet's credentials that this one was created with.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub operator_issuers: BTreeSet<String>,
-    /// The admins at the time of the upgrade, if the start of the chain has no recorded creator.
+    /// The admins from before the upgrade, if the start of the chain has no recorded creator.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub possible_creators: BTreeSet<UserId>,
     #[serde(default, skip_serializing_if = "Option::is_none")]

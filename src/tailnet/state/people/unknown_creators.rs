@@ -1,13 +1,13 @@
 //! Handles the credentials of earlier releases whose creator neither their records nor the audit log name.
 //!
-//! Any of the admins at the time of the upgrade may have created one, so it gets [`notice`] when one of them leaves.
+//! Any admin from before the upgrade may have created one, so it gets [`notice`] when one of them leaves.
 //! The notice ends when all of them are admins again.
 
 use super::issuance::{self, Issuance};
 use super::notice::{self, Doubt};
 use super::{assets, chain, directory, suspension};
 use crate::apply::Transaction;
-use crate::{Actor, Refused, Role, State, UserConflict, UserId};
+use crate::{Actor, AuditTarget, Refused, Role, State, UserConflict, UserId};
 use std::collections::BTreeSet;
 
 /// Records the admins as the possible creators of those credentials, and of everything that was created with them.
@@ -27,8 +27,9 @@ pub(crate) fn presume(txn: &mut Transaction) {
         .collect();
     let present = txn.users().map(|user| (user.id, user.access.role));
     let deleted = directory::deleted::all(txn).map(|(_, it, _)| (it.user.id, it.user.access.role));
-    let admins: BTreeSet<UserId> =
+    let mut admins: BTreeSet<UserId> =
         present.chain(deleted).filter(|(_, role)| *role == Role::Admin).map(|(id, _)| id).collect();
+    admins.extend(admins_in_audit_log(txn));
     let has_leaver = admins.iter().any(|id| !is_admin(txn, *id));
     for row in chain::with_descendants(txn, unknown) {
         issuance::edit_row(txn, &row, |issuance| issuance.possible_creators.clone_from(&admins));
@@ -36,6 +37,25 @@ pub(crate) fn presume(txn: &mut Transaction) {
             notice::give(txn, &row, Doubt::UnknownCreator);
         }
     }
+}
+
+/// Returns the current and former admins, including demoted and purged ones.
+fn admins_in_audit_log(state: &State) -> BTreeSet<UserId> {
+    let (mut admins, mut deleted) = (BTreeSet::new(), BTreeSet::new());
+    for record in state.audit().filter(|it| it.action == "user.access" || it.action == "user.delete") {
+        let Some(facts) = state.audit_facts(record.id) else { continue };
+        let Some(AuditTarget::User(id)) = facts.resource.map(|it| it.target) else { continue };
+        if record.action == "user.delete" {
+            deleted.insert(id);
+        }
+        let mut roles = facts.changes.iter().filter(|it| it.field == "role").flat_map(|it| [&it.before, &it.after]);
+        if roles.any(|role| role.as_str() == Some("admin")) {
+            admins.insert(id);
+        }
+    }
+    // A missing user without a deletion entry was merged, so they did not leave.
+    admins.retain(|id| state.user(*id).is_some() || deleted.contains(id));
+    admins
 }
 
 /// Gives notice when an admin leaves, and keeps them from using that time to get their rights back.

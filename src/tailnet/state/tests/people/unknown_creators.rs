@@ -89,6 +89,19 @@ fn admin_who_left_before_the_upgrade_cannot_use_the_notice_to_return() {
 }
 
 #[test]
+fn upgrade_gives_notice_for_an_admin_who_was_demoted() {
+    let mut world = with_admin_bob(PREVIOUS_FORMAT);
+    let key = api_key(&mut world, None, "");
+    let access = UserAccess { role: Role::Member, ..UserAccess::default() };
+    let demotion = Command::SetUserAccess { user: BOB, access, token: None, used_token: None };
+    request(&mut world, Caller::default(), demotion).unwrap();
+    upgrade(&mut world);
+    assert!(works(&world, key) && deadlines(&world.state).len() == 1);
+    advance(&mut world, NOTICE + HOUR);
+    assert!(!works(&world, key));
+}
+
+#[test]
 fn notice_ends_when_all_admins_are_back() {
     let absences: [fn(&mut World, bool); 3] = [
         |world, is_away| _ = world.ok(disable(BOB, is_away)),
