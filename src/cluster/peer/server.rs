@@ -116,13 +116,9 @@ impl wire::Peer for PeerService {
             has_conflict.fetch_and(appended.is_ok(), Ordering::Relaxed);
             Ok(wire::AppendResponse::from(&appended))
         });
-        let refusal =
-            futures::stream::once(async move { is_refused.load(Ordering::Relaxed) }).filter_map(|is_refused| {
-                std::future::ready(is_refused.then(|| {
-                    tracing::error!("{OldLeader}");
-                    Err(Status::failed_precondition(OldLeader.to_string()))
-                }))
-            });
+        let notes = replica.notes.clone();
+        let refusal = async move { is_refused.load(Ordering::Relaxed).then(|| Err(OldLeader.report(&notes))) };
+        let refusal = futures::stream::once(refusal).filter_map(std::future::ready);
         Ok(Response::new(responses.chain(refusal).boxed()))
     }
 

@@ -61,7 +61,8 @@ impl SnapshotReceiver {
         // Raft would stop at an error during the installation, and repeat it at every start.
         if super::migrate::is_old(&file).is_ok_and(|is_old| is_old) {
             let _ = std::fs::remove_file(path);
-            return Err(Status::failed_precondition(super::migrate::OldLeader.to_string()));
+            drop(progress);
+            return Err(super::migrate::OldLeader.report(&self.notes));
         }
         let response = self.node.raft().install_full_snapshot(vote, SnapshotOf::<TypeConfig, _>::from(file)).await;
         // If the snapshot was installed, its file was renamed, and this fails. Otherwise the file is useless.

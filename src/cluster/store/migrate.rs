@@ -6,11 +6,14 @@
 use super::disk::Disk;
 use super::snapshot::{Rows, SnapshotFile, Snapshots};
 use super::{StateMachine, StoreError, log, read_error};
+use crate::Concern;
 use crate::raft::types::Entry;
+use crate::status::notes::Notes;
 use openraft::EntryPayload;
 use quorumscale_state::{PREVIOUS_FORMAT, Row, State};
 use std::io;
 use std::path::Path;
+use tonic::Status;
 
 /// The reason why a replica without data refuses a leader's entries or snapshot.
 #[derive(Debug, thiserror::Error)]
@@ -19,6 +22,17 @@ use std::path::Path;
      or run their release on this one"
 )]
 pub struct OldLeader;
+
+impl OldLeader {
+    /// Shows the reason in `cluster status` until a snapshot arrives, and returns the response for the leader.
+    pub(crate) fn report(self, notes: &Notes) -> Status {
+        // The leader retries many times per second.
+        if notes.set(Concern::SnapshotTransfer, Some(self.to_string())) {
+            tracing::error!("{self}");
+        }
+        Status::failed_precondition(self.to_string())
+    }
+}
 
 /// Prepares a store for Raft. Returns true if its records were replaced, so that the state machine must be opened
 /// again.

@@ -1,7 +1,7 @@
 //! Starts from the data directories of earlier releases, with log entries that they had not applied yet.
 
 use super::migrate::is_old;
-use super::{OfflineStore, Store, check_entries, log};
+use super::{OfflineStore, OldLeader, Store, check_entries, log};
 use crate::raft::types::{Entry, LoggedProposal, Membership};
 use crate::recover::{Recovery, Survivors};
 use crate::tests::{TestReplicas, create, golden};
@@ -181,6 +181,20 @@ async fn format_changes_once_every_member_is_upgraded_and_nothing_holds_it() {
     assert_eq!(format_after(hold(Some("true"))).await, PREVIOUS_FORMAT);
     assert_eq!(format_after(starts(2, COMMAND_FORMAT)).await, PREVIOUS_FORMAT, "the format is held");
     assert_eq!(format_after(hold(None)).await, COMMAND_FORMAT);
+    replicas.stop_all().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn status_names_an_old_leader_until_the_replica_has_its_data() {
+    let mut replicas = with_data_of("0.5.0");
+    replicas.start_all(&[1, 2]).await;
+    _ = OldLeader.report(&replicas.at(2).replica.notes);
+    let outside = replicas.at(2).status().await.outside.unwrap();
+    assert!(outside.contains("upgrade the cluster's other replicas first"), "{outside}");
+
+    replicas.at(1).add(ReplicaId(2), replicas.address(2)).await.unwrap();
+    replicas.status_when(1, |it| it.members.len() == 2 && it.members.iter().all(|member| member.healthy)).await;
+    assert_eq!(replicas.at(2).reported(crate::Concern::SnapshotTransfer), None);
     replicas.stop_all().await;
 }
 
