@@ -59,6 +59,9 @@ pub async fn take_over(
         } else if let Ok(Found::Nothing) = found {
             tracing::info!("there is nothing to import from Headscale's database {}", takeover.database());
         }
+    } else if !had_data && takeover.awaits_manual_import() && !is_in_service(&cluster.view()) {
+        // The other replicas accept users and keys until this one has joined them.
+        found = headscale::survey(&takeover.sources).await;
     }
     let may_have_clients = takeover.is_in_place && takeover.has_noise_key && matches!(found, Ok(Found::Nothing));
     if may_have_clients && is_key_unpublished && !is_in_service(&cluster.view()) {
@@ -111,6 +114,10 @@ impl Takeover {
                 without_policy: false,
             },
         })
+    }
+
+    fn awaits_manual_import(&self) -> bool {
+        self.is_wanted && !self.is_in_place
     }
 
     /// Names the database in messages.

@@ -56,7 +56,7 @@ impl Monitor {
         let (mut applied, mut client, mut surveyed) = (self.cluster.applied(), self.clients.first(), None);
         loop {
             let state = self.cluster.view();
-            if !self.takeover.is_in_place && !is_empty(&state) {
+            if !self.takeover.is_in_place && !is_empty(&state) && !self.is_import_blocked(&state) {
                 self.publish();
                 return std::future::pending().await;
             }
@@ -74,6 +74,12 @@ impl Monitor {
                 Ok(()) = client.changed() => {}
             }
         }
+    }
+
+    /// Returns true if only users or keys that were created before this replica's report prevent a manual import.
+    fn is_import_blocked(&self, state: &State) -> bool {
+        let has_database = matches!(self.found, Ok(Found::Database(_)));
+        has_database && self.takeover.awaits_manual_import() && !is_empty(state) && !is_in_service(state)
     }
 
     /// Returns when any program last wrote to the database, which is known only for SQLite.
@@ -111,6 +117,11 @@ impl Monitor {
         let (database, client) = (self.takeover.database(), *self.clients.first().borrow());
         let missing = "is missing or empty. Check its path and the mounts, or restore it, and restart";
         Some(match (&self.found, client) {
+            _ if self.is_import_blocked(state) => Finding::closed(&format!(
+                "Headscale's database {database} has not been imported. Delete this cluster's users and auth keys, \
+                 stop Headscale, and run \"{}\"",
+                self.takeover.command()
+            )),
             (Ok(Found::Database(_)), _) if is_in_place && !is_empty(state) => Finding {
                 text: format!(
                     "Headscale's database {database} was never imported, and this server already has other users or \

@@ -68,6 +68,15 @@ async fn can_start_login(cluster: &Cluster) -> bool {
     login.is_ok_and(|login| !login.auth_url().is_empty())
 }
 
+async fn wait_until_closed(cluster: &Cluster) {
+    let closes = async {
+        while can_start_login(cluster).await {
+            tokio::time::sleep(Duration::from_millis(200)).await;
+        }
+    };
+    tokio::time::timeout(RECONNECT_TIMEOUT, closes).await.expect("replica 1 refuses logins");
+}
+
 async fn assert_refuses_logins(cluster: &Cluster) {
     let machine = Machine::new("newcomer");
     let error = connect(cluster, &machine).await.register(&machine.registration()).await.unwrap_err();
@@ -196,17 +205,31 @@ async fn database_on_one_replica_closes_all_until_the_import() {
     cluster.stop(2).await;
     cluster.start_replica(2);
     cluster.healthy().await;
-    let closes = async {
-        while can_start_login(&cluster).await {
-            tokio::time::sleep(Duration::from_millis(200)).await;
-        }
-    };
-    tokio::time::timeout(RECONNECT_TIMEOUT, closes).await.expect("replica 1 refuses logins");
+    wait_until_closed(&cluster).await;
     assert_closed(&cluster).await;
 
     cluster.cli(2, "import headscale --headscale-config config.yaml --force");
     assert!(cluster.cli(1, "users list").contains("alice"));
     assert!(can_start_login(&cluster).await);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn database_closes_a_cluster_that_got_a_user_before_its_replica_joined() {
+    let (dir, other) = (Directory::with_key(), Directory::with_key());
+    let mut cluster = Cluster::start_with(3, dir.settings("")).await;
+    cluster.create_user(1, "bob");
+    drop(other.add_database());
+    let id = cluster.create_spare();
+    cluster.reconfigure(id, dir.database().to_str().unwrap(), other.database().to_str().unwrap());
+    cluster.start_replica(id);
+    cluster.wait_until_listening(id).await;
+    cluster.add(1, id).await;
+    cluster.status_contains(1, "Delete this cluster's users and auth keys", true).await;
+    wait_until_closed(&cluster).await;
+    cluster.refuses(1, "preauthkeys create --user bob", CLOSED);
+
+    cluster.cli(1, "users destroy --name bob --force");
+    cluster.status_contains(1, "Stop Headscale, and run", true).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
