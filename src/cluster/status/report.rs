@@ -1,6 +1,7 @@
 //! Reports the status of all replicas as this one sees them.
 
 use crate::health::clock_skew::PeerClocks;
+use crate::import_hold::{is_empty, is_in_service};
 use crate::integrity::Integrity;
 use crate::peer_monitor::{ProbeResult, ProbeResults, Prober, Quorum, Reachability};
 use crate::raft::divergence::{WRITES_STOPPED, has_diverged_from};
@@ -8,7 +9,7 @@ use crate::raft::node::RaftNode;
 use crate::status::concern::{self, Concern, Placement};
 use crate::status::local::LocalStatus;
 use crate::{ClientAccess, ClusterStatus, MemberStatus, PodStatus, Problem, ProblemKind, Rejoin, RoundTrip, wire};
-use quorumscale_state::{ReplicaId, Withdrawal, restoration};
+use quorumscale_state::{AdmissionHold, ReplicaId, State, Withdrawal, restoration};
 use quorumscale_util::boxed::SpawnBoxed;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -222,6 +223,7 @@ impl StatusReporter {
         });
         let of = |concern: Concern| move |text| (concern, text);
         let mut findings: Vec<_> = unreachable.map(of(Concern::ReplicaUnreachable)).collect();
+        findings.extend(unexplained_holds(&view, responses).into_iter().map(of(Concern::NotImported)));
         findings.extend(restoration::status(&view).warning().map(of(Concern::Unconfirmed)));
         findings.extend(two_secrets(responses).map(of(Concern::TwoSecrets)));
         findings.extend(mixed_releases(members).map(of(Concern::MixedReleases)));
@@ -262,6 +264,26 @@ fn withdrawn(withdrawal: &Withdrawal, lacks_files: bool) -> impl Iterator<Item =
         );
         Some(Problem { kind: ProblemKind::Other, text })
     })
+}
+
+/// Returns a warning for each replica whose last report keeps everyone out, and that cannot show its evidence.
+fn unexplained_holds(state: &State, responses: &ProbeResults) -> Vec<String> {
+    let mut warnings = Vec::new();
+    for (id, access) in state.access_reports() {
+        let is_silent = matches!(responses.get(&id), Some(Err(_)));
+        let applies = match access.import_hold {
+            Some(AdmissionHold::Everyone) => !is_in_service(state),
+            Some(AdmissionHold::Logins) => is_empty(state),
+            None => false,
+        };
+        if is_silent && applies {
+            warnings.push(format!(
+                "no one can log in, because replica {id} last reported data of Headscale that has not been imported. \
+                 Start that replica to see the next step, or run \"cluster remove {id}\" to start without the data"
+            ));
+        }
+    }
+    warnings
 }
 
 /// Returns why the leader is rejecting writes, if it is.

@@ -208,6 +208,11 @@ async fn database_on_one_replica_closes_all_until_the_import() {
     wait_until_closed(&cluster).await;
     assert_closed(&cluster).await;
 
+    cluster.stop(2).await;
+    cluster.status_contains(1, "replica 2 last reported data of Headscale", true).await;
+    cluster.start_replica(2);
+    cluster.healthy().await;
+
     cluster.cli(2, "import headscale --headscale-config config.yaml --force");
     assert!(cluster.cli(1, "users list").contains("alice"));
     assert!(can_start_login(&cluster).await);
