@@ -3,6 +3,8 @@
 //! Clients look up a server's addresses by its full URL in a built-in list (`net/dns/publicdns`). Queries to any other
 //! `https://` server fail.
 
+use std::net::{IpAddr, SocketAddr};
+
 /// Public servers with a fixed URL.
 const KNOWN: &[&str] = &[
     "https://cloudflare-dns.com/dns-query",
@@ -36,9 +38,16 @@ const CONTROL_D: &str = "https://dns.controld.com/";
 /// The maximum length of a NextDNS profile ID that clients accept.
 const MAX_PROFILE: usize = 24;
 
-/// Explains why clients can't use an `https://` name server and suggests an alternative. Returns `None` if the server
+/// Explains why clients can't use a name server's URL and suggests an alternative. Returns `None` if the server
 /// is supported or is not a DoH server.
 pub fn doh_fault(server: &str) -> Option<String> {
+    if let Some(rest) = server.strip_prefix("http://") {
+        return (!is_on_node(rest)).then(|| {
+            "use the name server's IP address without http://, or a URL such as http://100.64.0.9/dns-query for DNS \
+             over HTTP on a node"
+                .to_owned()
+        });
+    }
     let rest = server.strip_prefix("https://")?;
     if let Some(profile) = server.strip_prefix(NEXT_DNS).or((server == NEXT_DNS.trim_end_matches('/')).then_some("")) {
         let id = profile.split(['/', '?']).next().unwrap_or_default();
@@ -60,6 +69,14 @@ pub fn doh_fault(server: &str) -> Option<String> {
          https://dns.mullvad.net/dns-query, https://dns.nextdns.io/PROFILE or https://dns.controld.com/ID"
             .into(),
     )
+}
+
+/// Returns true if an `http://` URL without its scheme can be a resolver's. Clients dial it without a lookup, and a URL
+/// with neither a port nor the usual path is more likely the resolver's web interface.
+fn is_on_node(url: &str) -> bool {
+    let host = url.split('/').next().unwrap_or_default();
+    let is_address = host.trim_matches(['[', ']']).parse::<IpAddr>().is_ok();
+    host.parse::<SocketAddr>().is_ok() || is_address && url.contains("/dns-query")
 }
 
 /// Returns true if clients accept `id` as a NextDNS profile ID.
@@ -85,6 +102,9 @@ mod tests {
         for (server, hint) in [
             ("https://doh.example.com/dns-query", "use its IP address"),
             ("https://1.1.1.1/dns-query", "use its IP address"),
+            ("http://pihole.lan/admin", "without http://"),
+            ("http://adguard.lan:3000/dns-query", "without http://"),
+            ("http://192.168.1.2/", "without http://"),
             ("https://dns.google", "only as https://dns.google/dns-query"),
             ("https://DNS.google/dns-query/", "only as https://dns.google/dns-query"),
             ("https://dns.nextdns.io", "such as abc123"),
