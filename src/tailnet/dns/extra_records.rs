@@ -1,6 +1,6 @@
 //! Extra records that clients resolve locally, from `dns.extra_records` or from a file that may change at any time.
 
-use super::DnsSettings;
+use super::{DnsSettings, values};
 use quorumscale_state::{DnsName, DnsValueError};
 use quorumscale_util::text_file;
 use serde_json::Value;
@@ -51,13 +51,15 @@ pub enum RecordError {
 impl ExtraRecord {
     /// Parses a record, and rejects one that clients would ignore or fail to parse.
     pub fn parse(name: &str, kind: &str, value: &str) -> Result<Self, RecordError> {
-        let (name, address) = crate::values::address_record(name, kind, value)?;
+        // Clients resolve a name with a dash at the edge of a label, which Headscale's files can have.
+        let (_, address) = values::address_record(name, kind, value)
+            .or_else(|error| values::address_record(&name.replace('-', "_"), kind, value).map_err(|_| error))?;
         let kind = match address {
             _ if kind.trim().is_empty() => "",
             IpAddr::V4(_) => "A",
             IpAddr::V6(_) => "AAAA",
         };
-        Ok(Self { name: name.to_string(), kind: kind.into(), value: address.to_string() })
+        Ok(Self { name: values::normalize_suffix(name), kind: kind.into(), value: address.to_string() })
     }
 }
 
@@ -210,6 +212,7 @@ impl ExtraRecordNames {
     }
 }
 
+/// Skips names with a dash at the edge of a label, which no node or certificate can have.
 fn names_of(records: &[ExtraRecord]) -> BTreeSet<DnsName> {
     records.iter().filter_map(|record| record.name.parse().ok()).collect()
 }
@@ -282,6 +285,11 @@ mod tests {
             let error = parse_extra_records(text).expect_err(text).to_string();
             assert!(error.contains(reason), "{text}: {error}");
         }
+    }
+
+    #[test]
+    fn keeps_a_name_with_a_dash_at_the_edge() {
+        assert_eq!(ExtraRecord::parse("PR-12-.example.com.", "A", "100.64.0.3").unwrap().name, "pr-12-.example.com");
     }
 
     #[test]

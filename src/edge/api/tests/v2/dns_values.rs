@@ -62,7 +62,7 @@ const RECORDS: Cases = &[
     ("wiki.corp.example|A|soon", ""),
     ("*.corp.example|A|192.0.2.1", ""),
     (".corp.example|A|192.0.2.1", ""),
-    ("wiki-.corp.example|A|192.0.2.1", ""),
+    ("wiki..corp.example|A|192.0.2.1", ""),
 ];
 
 impl Kind {
