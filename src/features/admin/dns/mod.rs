@@ -67,7 +67,12 @@ pub async fn remove_nameservers(
         return Err(OperationError::conflict("specify the address or the domain of the name servers to remove"));
     }
     let removal = |view: &View| {
-        nameservers::removal(&options.settings, view, domain.as_ref().map(DnsName::as_str), address.as_deref())
+        let of = |domain: Option<&str>| nameservers::removal(&options.settings, view, domain, address.as_deref());
+        match &domain {
+            Some(domain) => of(Some(domain.as_str())),
+            // The name servers of the split DNS domain "." are listed as global ones.
+            None => of(None).or_else(|| of(Some(""))),
+        }
     };
     if removal(&*options.cluster.linearizable().await?).is_some() {
         let changes = |view: &View| removal(view).unwrap_or_default().changes(&options.settings, view);

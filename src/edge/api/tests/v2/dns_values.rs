@@ -189,3 +189,11 @@ async fn every_request_refuses_a_doh_server_that_clients_cannot_use() {
         assert_eq!(outcome(Kind::NameServer, entry, "https://doh.example/dns-query").await.unwrap(), "", "{entry:?}");
     }
 }
+
+#[tokio::test]
+async fn name_server_of_the_root_domain_can_be_removed() {
+    let client = Client::new().await;
+    client.ok("PUT", "/tailnet/-/dns/split-dns", json!({".": [SERVER, "10.0.0.54"]})).await;
+    client.world.ok("DELETE", &format!("/dns/nameservers?address={SERVER}"), Value::Null).await;
+    assert_eq!(client.ok("GET", "/tailnet/-/dns/split-dns", Value::Null).await, json!({".": ["10.0.0.54"]}));
+}

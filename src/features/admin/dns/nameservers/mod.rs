@@ -60,7 +60,8 @@ pub fn removal(settings: &TailnetSettings, view: &View, domain: Option<&str>, ad
     Some(match domain {
         None => Update { global: Some(NewResolver::list(kept)), ..Update::default() },
         Some(domain) => {
-            Update { split: [(normalize_suffix(domain), NewResolver::list(kept))].into(), ..Update::default() }
+            let name = if domain.is_empty() { ".".to_owned() } else { normalize_suffix(domain) };
+            Update { split: [(name, NewResolver::list(kept))].into(), ..Update::default() }
         }
     })
 }
