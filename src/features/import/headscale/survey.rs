@@ -65,6 +65,8 @@ fn survey_file(path: &Path, directories: &[PathBuf]) -> Result<Found, DatabaseEr
         return Ok(Found::Database(summary));
     }
     let name = path.file_name().unwrap_or_default().to_string_lossy();
+    // A backup can also have its date before the extension.
+    let stem = path.file_stem().unwrap_or_default().to_string_lossy();
     let is_trace = |other: &PathBuf| {
         let other_name = other.file_name().unwrap_or_default().to_string_lossy();
         match other_name.trim_start_matches('.').strip_prefix(&*name).and_then(|suffix| suffix.chars().next()) {
@@ -72,12 +74,16 @@ fn survey_file(path: &Path, directories: &[PathBuf]) -> Result<Found, DatabaseEr
             Some('-') if !has_content && !is_blank(other) => true,
             // A backup, which may be compressed.
             Some('.' | '_') if !is_blank(other) => true,
+            None if other != path && other_name.starts_with(&*stem) && other_name.contains(".sqlite.") => {
+                !is_blank(other)
+            }
             _ => other != path && sqlite::is_from_headscale(other),
         }
     };
     // A volume may be mounted one level too high.
     let nested = path.parent().into_iter().flat_map(entries).map(|entry| entry.join(&*name));
-    let trace = directories.iter().flat_map(|directory| entries(directory)).chain(nested).find(is_trace);
+    let backups = ["backup", "backups"].into_iter().flat_map(|folder| entries(&path.with_file_name(folder)));
+    let trace = directories.iter().flat_map(|directory| entries(directory)).chain(nested).chain(backups).find(is_trace);
     Ok(trace.map_or(Found::Nothing, Found::Trace))
 }
 

@@ -471,6 +471,8 @@ fn missing_database_leaves_traces() {
         ("rm db.sqlite; mkdir -p .db.sqlite-litestream/ltx", ".db.sqlite-litestream"),
         ("gzip db.sqlite", "db.sqlite.gz"),
         ("gzip -S _backup.gz db.sqlite", "db.sqlite_backup.gz"),
+        ("mv db.sqlite db-20270101.sqlite; gzip db-20270101.sqlite", "db-20270101.sqlite.gz"),
+        ("mkdir backups; mv db.sqlite backups/monday.db", "backups/monday.db"),
         ("mkdir data; mv db.sqlite data", "data/db.sqlite"),
         ("(echo frames; cat db.sqlite) >headscale.db-wal; rm db.sqlite; touch headscale.db", "headscale.db"),
         ("mv db.sqlite headscale.sqlite3; touch db.sqlite", "headscale.sqlite3"),
