@@ -67,7 +67,7 @@ impl Entrances {
 
 /// Returns true for an address that the internet can reach.
 pub fn is_public(address: &IpAddr) -> bool {
-    !is_private(*address) && !address.is_loopback()
+    !is_private(*address) && !address.is_loopback() && !address.is_unspecified()
 }
 
 /// Returns the addresses of a name that may not exist yet, or `None` if they are unknown.
@@ -132,5 +132,11 @@ mod tests {
         assert_eq!(ours.check(&[]), Err(Misdirected::Missing));
         let other = ips("198.51.100.7")[0];
         assert_eq!(ours.check(&ips("203.0.113.1 198.51.100.7")), Err(Misdirected::Elsewhere(other)));
+    }
+
+    #[test]
+    fn blocking_resolvers_answer_is_not_public() {
+        let addresses = ["0.0.0.0", "::", "203.0.113.2"].map(|text| text.parse::<IpAddr>().unwrap());
+        assert_eq!(addresses.each_ref().map(is_public), [false, false, true]);
     }
 }
