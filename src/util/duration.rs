@@ -109,7 +109,10 @@ pub fn abbreviate(text: &str) -> String {
 
 /// Parses a duration in Go's or Prometheus's syntax, or in words: `1.5h`, `30d`, `2 weeks`.
 pub fn any(text: &str) -> Result<Duration, DurationError> {
-    go(text).or_else(|_| prometheus(&abbreviate(text)))
+    let text = text.trim();
+    let duration = go(text).or_else(|_| prometheus(&abbreviate(text)))?;
+    // Durations are stored in milliseconds, and zero often means "never".
+    Ok(if duration.is_zero() { duration } else { duration.max(Duration::from_millis(1)) })
 }
 
 /// Formats a duration like Go, with millisecond precision: `1h30m0s`, `250ms`.
@@ -227,5 +230,10 @@ mod tests {
         for text in ["0s", "180d", "1d12h", "5m6s7ms"] {
             assert_eq!(display_prometheus(prometheus(text).unwrap()), text);
         }
+    }
+
+    #[test]
+    fn tiny_duration_does_not_become_zero() {
+        assert_eq!([" 1ns", "0 "].map(|text| any(text).unwrap().as_millis()), [1, 0]);
     }
 }
