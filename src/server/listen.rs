@@ -15,7 +15,7 @@ use quorumscale_control::{Cork, Corked, ViaTls};
 use quorumscale_derp::PortSharing;
 use quorumscale_limits::{ConnectionPermit, accept_client};
 use quorumscale_util::boxed;
-use quorumscale_util::early_response::linger;
+use quorumscale_util::early_response::{has_responded, linger};
 use quorumscale_web::{ConnectionEnds, LocalIp};
 use std::io;
 use std::net::SocketAddr;
@@ -250,8 +250,11 @@ where
             (&mut connection).await
         }
     };
-    if let Err(error) = result {
-        return tracing::debug!(%error, "connection closed with an error");
+    if let Err(error) = &result {
+        tracing::debug!(%error, "connection closed with an error");
+    }
+    if !has_responded(&result) {
+        return;
     }
     let Some(lingering) = connection.into_parts().map(|parts| Box::pin(linger(parts.io.into_inner()))) else { return };
     stop.run_until_cancelled(lingering).await;
@@ -304,15 +307,18 @@ mod tests {
 
     #[tokio::test]
     async fn refusal_reaches_a_client_that_sends_its_whole_body_first() {
-        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let mut stream = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
-        let limiter = ListenerLimiter::new(Limits::default(), Arc::new(TrustedProxies::new(Vec::new())));
-        tokio::spawn(tcp(listener.into(), None, Router::new(), limiter, CancellationToken::new()));
-        stream.write_all(b"POST / HTTP/1.1\r\nhost: a\r\ncontent-length: 30000000\r\n\r\n").await.unwrap();
-        stream.write_all(&vec![0; 30_000_000]).await.unwrap();
-        let mut response = String::new();
-        stream.read_to_string(&mut response).await.unwrap();
-        assert!(response.starts_with("HTTP/1.1 404"), "{response}");
+        for (host, status) in [("a".to_owned(), "HTTP/1.1 404"), ("a".repeat(MAX_HEAD), "HTTP/1.1 431")] {
+            let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+            let mut stream = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+            let limiter = ListenerLimiter::new(Limits::default(), Arc::new(TrustedProxies::new(Vec::new())));
+            tokio::spawn(tcp(listener.into(), None, Router::new(), limiter, CancellationToken::new()));
+            let head = format!("POST / HTTP/1.1\r\nhost: {host}\r\ncontent-length: 30000000\r\n\r\n");
+            stream.write_all(head.as_bytes()).await.unwrap();
+            stream.write_all(&vec![0; 30_000_000]).await.unwrap();
+            let mut response = String::new();
+            stream.read_to_string(&mut response).await.unwrap();
+            assert!(response.starts_with(status), "{response}");
+        }
     }
 
     #[tokio::test]

@@ -16,6 +16,11 @@ const LINGER_PAUSE: Duration = Duration::from_secs(5);
 /// A response that preceded the reset has already arrived, so this only has to cover reading it.
 const READ_TIME: Duration = Duration::from_secs(2);
 
+/// Returns true if a server's connection ended after a response. hyper responds to a malformed head before it fails.
+pub fn has_responded(result: &hyper::Result<()>) -> bool {
+    result.as_ref().err().is_none_or(hyper::Error::is_parse)
+}
+
 /// Discards a client's remaining input until it closes its side. The server's side must already be shut down.
 pub async fn linger(mut stream: impl AsyncRead + Unpin) {
     let mut buffer = vec![0; 16 * 1024];

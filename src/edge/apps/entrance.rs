@@ -12,7 +12,7 @@ use quorumscale_certificates::served_certificate;
 use quorumscale_limits::SourceNetwork;
 use quorumscale_state::UserId;
 use quorumscale_util::boxed::SpawnBoxed;
-use quorumscale_util::early_response::linger;
+use quorumscale_util::early_response::{has_responded, linger};
 use rustls::server::ResolvesServerCert;
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -131,15 +131,17 @@ async fn serve_http1(
         .max_buf_size(BUFFER)
         .serve_connection(TokioIo::new(stream), service)
         .with_upgrades();
-    tokio::select! {
-        result = &mut connection => result?,
+    let result = tokio::select! {
+        result = &mut connection => result,
         () = drain.cancelled() => {
             std::pin::Pin::new(&mut connection).graceful_shutdown();
-            (&mut connection).await?;
+            (&mut connection).await
         }
-    }
-    if let Some(stream) = connection.into_parts().map(|parts| parts.io.into_inner()) {
+    };
+    if has_responded(&result)
+        && let Some(stream) = connection.into_parts().map(|parts| parts.io.into_inner())
+    {
         linger(stream).await;
     }
-    Ok(())
+    result
 }
