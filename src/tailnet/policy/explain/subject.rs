@@ -69,7 +69,11 @@ impl Explainer<'_> {
     /// Resolves a node's name, ID or address, a user, or a policy alias. Users and tags that have no nodes get a
     /// placeholder. Nodes without access are omitted, with a note.
     pub fn subjects(&self, text: &str, notes: &mut Vec<String>) -> Result<Vec<Subject>, ExplainError> {
+        let earlier_notes = notes.len();
         let subjects = self.resolve(text, notes)?;
+        if subjects.is_empty() && notes.len() == earlier_notes {
+            notes.push(format!("{text:?} does not include any user or node that has access"));
+        }
         let mut users = subjects.iter().filter_map(|it| self.state.user(it.device.as_ref()?.user()?));
         if users.all(|user| policy_names::foreign_names(self.state, user).next().is_none()) {
             return Ok(subjects);

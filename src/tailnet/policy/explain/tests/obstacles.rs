@@ -108,3 +108,12 @@ fn rules_with_a_posture_that_neither_end_meets_are_near_misses() {
         assert!(found.near_misses.first().is_some_and(|miss| miss.why.starts_with(why)), "{found:?}");
     }
 }
+
+#[test]
+fn empty_group_is_named_as_the_reason() {
+    let text = document(RULES);
+    for (source, destination) in [("group:empty", "tag:server:80"), ("alice@", "group:empty:80")] {
+        let found = access(&text, &world(), source, destination);
+        assert!(found.notes.concat().contains("\"group:empty\" does not include any user"), "{found:?}");
+    }
+}
