@@ -322,10 +322,8 @@ async fn login_decided_mid_flow_shows_outcome() {
     let carol = world.user("carol").unwrap().id;
     world.cluster.write(Command::DeleteUser { id: carol }).await.unwrap();
     assert_eq!(browser.submit(world.site(1), &page).await.status, 410, "the user was deleted meanwhile");
-    // Carol's next login would otherwise need approval.
-    world.cluster.write(Command::Trash(quorumscale_state::trash::TrashEdit::Empty)).await.unwrap();
     let redirect = browser.get(world.site(1), &format!("/register/{other}")).await;
-    let query = world.fake.login(redirect.location(), world.fake.person("carol"));
+    let query = world.fake.login(redirect.location(), world.fake.person("dave"));
     let id = world.cluster.view().login(&other).unwrap().id.clone();
     let approve = Command::CreateUser {
         name: "eve".into(),
