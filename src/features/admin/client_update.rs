@@ -152,7 +152,15 @@ pub async fn check(cluster: &Cluster, node: &Node) -> Result<Updater, UpdateErro
     if node.wireguard.is_some() {
         return Err(UpdateError::Wireguard);
     }
-    let response = cluster.ask_node(node.id, C2nRequest::UpdateStatus, CHECK_TIME_LIMIT).await?;
+    let ask = || cluster.ask_node(node.id, C2nRequest::UpdateStatus, CHECK_TIME_LIMIT);
+    let response = match ask().await {
+        // Another admin's checks can take all of a replica's slots, but only for this long.
+        Err(C2nError::Busy) => {
+            tokio::time::sleep(CHECK_TIME_LIMIT).await;
+            ask().await
+        }
+        result => result,
+    }?;
     Ok(Updater { replica: response.replica, is_running: parse(&response)?.started })
 }
 

@@ -88,6 +88,17 @@ async fn unknown_health_is_explained() {
 }
 
 #[tokio::test]
+async fn check_waits_for_a_busy_replica() {
+    let (world, is_busy) = (World::new(), Mutex::new(true));
+    let respond = move |request| match std::mem::take(&mut *is_busy.lock().unwrap()) {
+        true => Err(C2nError::Busy),
+        false => updater("")(request),
+    };
+    connect(&world, respond).await;
+    assert_eq!(world.ok("GET", UPDATE, Value::Null).await["status"], "ready");
+}
+
+#[tokio::test]
 async fn update_is_audited_and_reported_until_the_version_changes() {
     let client = Client::new().await;
     let world = &client.world;
