@@ -12,9 +12,8 @@
 # Tailnet-wide settings can also be stored in the cluster, where they override this file and take
 # effect without a restart. See "quorumscale settings list".
 
-# The URL in login links. Clients that use plain HTTP reconnect only to private or loopback IP
-# addresses, so use HTTPS with a name. Nodes keep the URL that they logged in with. Default: the
-# address in listen_addr.
+# The URL in login links. With plain HTTP and a name or a public address, clients also need port 443
+# to reconnect. Nodes keep the URL that they logged in with. Default: the address in listen_addr.
 server_url: http://127.0.0.1:8080
 
 # The address of the main listener, which serves clients, the API and the console.
