@@ -42,7 +42,7 @@ struct Preview {
 
 pub(super) async fn run(context: &mut Context<'_>, args: PreviewArgs) -> Result<(), Error> {
     let body = json!({ "subject": args.subject, "policy": args.file.as_deref().map(read_text).transpose()? });
-    let Preview { matches, members } = context.client()?.send("previewing policy", V1::previewRules, &body).await?;
+    let Preview { matches, mut members } = context.client()?.send("previewing policy", V1::previewRules, &body).await?;
     if matches.is_empty() {
         return context.show(format!("No rule applies to {}", args.subject), &matches);
     }
@@ -52,7 +52,8 @@ pub(super) async fn run(context: &mut Context<'_>, args: PreviewArgs) -> Result<
         let mut sources = Vec::new();
         for source in &found.users {
             sources.push(source.clone());
-            sources.extend(members.get(source).into_iter().flatten().map(|user| format!("- {user}")));
+            // A large group can be in many rules, so only the first lists its members.
+            sources.extend(members.remove(source).into_iter().flatten().map(|user| format!("- {user}")));
         }
         table.row(vec![line.into(), Cell::list(&sources), Cell::list(&found.ports), Cell::list(&found.postures)]);
     }
