@@ -23,7 +23,8 @@ BINARY, WORK = os.path.abspath(sys.argv[1]), pathlib.Path(sys.argv[2])
 SCALES = [1, 10]
 SEED = int(os.environ.get("SEED", "1"))
 RUNS = int(os.environ.get("RUNS", "2"))
-JUDGES_WALL_TIME = os.environ.get("CLOCK") != "cpu"
+CLOCK = os.environ.get("CLOCK")
+JUDGES_WALL_TIME = not CLOCK
 # A scheduled backup starts five seconds after the server, and would count toward some step.
 STARTUP_TASKS_SECONDS = 7
 SINKS = {"sink": f"http://127.0.0.1:{sink.start(sink.Http)}/", "smtp_port": str(sink.start(sink.Smtp))}
@@ -76,7 +77,7 @@ def compare() -> list[Row]:
             costs |= {step: Cost(*map(min, cost, costs.get(step, cost))) for step, cost in measure(scale).items()}
         usual, large = best
         rows = [Row(step, usual[step], cost) for step, cost in large.items() if step in usual]
-        if problems or all(row.excess(JUDGES_WALL_TIME) <= 1 for row in rows):
+        if problems or CLOCK == "none" or all(row.excess(JUDGES_WALL_TIME) <= 1 for row in rows):
             break
     return rows
 
@@ -89,4 +90,4 @@ for name, reason in skipped(list(cases.read())).items():
 print(*(f"\nFAILED: {it}" for it in dict.fromkeys(problems)), sep="")
 exceeding = sum(row.excess(JUDGES_WALL_TIME) > 1 for row in rows)
 print(f"{len(rows)} steps measured, {exceeding} over the limit, {len(set(problems))} failed")
-sys.exit(1 if exceeding or problems else 0)
+sys.exit(1 if problems or exceeding and CLOCK != "none" else 0)
