@@ -125,7 +125,7 @@ fn created_by(state: &State, record: &AuditRecord) -> Option<AssetId> {
     }
 }
 
-/// Returns what a credential inherits from the actor of an audit entry, such as `API key 7`.
+/// Returns the issuance that a credential inherits from the actor of an audit entry, such as `API key 7`.
 pub(super) fn inherited_from(state: &State, actor: &str) -> Option<Issuance> {
     Some(match actor.rsplit_once(' ')? {
         ("user", id) => Issuance::default().with_person(Some(UserId(id.parse().ok()?))),

@@ -14,7 +14,7 @@ pub(super) fn include(state: &State, provider_id: &str, addresses: &[String]) ->
     keys.any(|key| state.tables.deleted_logins.get(&key).is_some())
 }
 
-/// Records a user whom a command has deleted, or forgets the identity and addresses that a user has again.
+/// Records a deleted user's identity and addresses, and removes the record once they belong to a user again.
 pub(super) fn follow_user(txn: &mut Transaction, id: UserId) {
     match (txn.record_before::<Users>(&id), txn.user(id).cloned()) {
         (_, Some(user)) if !txn.tables.deleted_logins.is_empty() => {
@@ -25,7 +25,7 @@ pub(super) fn follow_user(txn: &mut Transaction, id: UserId) {
     }
 }
 
-/// Records the users who are in the trash at the upgrade.
+/// Records the deleted users in the trash during the migration.
 pub(crate) fn record_trash(txn: &mut Transaction) {
     let users: Vec<User> = directory::deleted::all(txn).map(|(_, deleted, _)| deleted.user.clone()).collect();
     users.iter().for_each(|user| record(txn, user));

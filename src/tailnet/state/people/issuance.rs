@@ -351,7 +351,7 @@ pub(crate) fn reconcile(txn: &mut Transaction, command: Option<&Command>) -> Res
     Ok(())
 }
 
-/// Records who has chosen where the audit log, the backups and the email go.
+/// Records the creators of the log stream, the backup bucket and the mail server.
 fn follow_destinations(txn: &mut Transaction) {
     if txn.has_written(&[LogStreamTable::NUMBER]) {
         let version = txn.log_stream().map(|stream| stream.version);
