@@ -73,7 +73,7 @@ impl Renderer {
         if may_differ || changes.tailnet_lock || choice_changed || changes.nodes.iter().any(router_changed) {
             self.add_differing_peers(&context, sent, &mut message);
         }
-        let is_due = sent.messages_due.is_some_and(|due| due <= context.now);
+        let is_due = sent.messages_due.is_some_and(|due| due <= *context.now);
         if may_differ || is_due || sent.recorders != super::Recorders::Current {
             add_rules(&context, sent, &mut message);
         }

@@ -12,7 +12,7 @@ const DISPLAY_MESSAGES: CapVer = CapVer(117);
 impl Renderer {
     /// Adds the display messages if they differ from those last sent. A new stream starts with none.
     pub(super) fn add_display_messages(&self, context: &RenderContext, sent: &mut SentState, message: &mut Message) {
-        let now = context.now;
+        let now = *context.now;
         sent.messages_due = next_change(context.state, context.viewer, now);
         let messages = self.settings.load().messages.messages(context.state, &context.policy, context.viewer, now);
         let current = if messages == ClientMessages::default() { 0 } else { fingerprint(&messages) };

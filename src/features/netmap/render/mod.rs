@@ -57,7 +57,7 @@ use serde_json::value::RawValue;
 use service_catalog::CatalogCache;
 use service_routes::{HostCache, ServiceRoutes};
 use sparse_blocks::SparseBlockCache;
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
+use std::sync::{Arc, LazyLock, Mutex, MutexGuard, OnceLock};
 use tokio::sync::watch;
 
 const NO_SSH_RULES: &str = r#"{"rules":[]}"#;
@@ -90,7 +90,8 @@ struct RenderContext<'a> {
     viewer: &'a Arc<Node>,
     policy: Arc<PolicyView>,
     options: StreamOptions,
-    now: Time,
+    /// Most messages don't depend on the time, and reading it compares all replicas' clocks.
+    now: LazyLock<Time>,
     /// A viewer without access gets no peers, rules or DNS settings. Expired nodes remain in the policy, because their
     /// peers still list them.
     has_access: bool,
@@ -224,7 +225,7 @@ impl Renderer {
             viewer,
             policy,
             options,
-            now: Time::cluster_now(),
+            now: LazyLock::new(Time::cluster_now),
             has_access,
             publishes,
             open_ports: quorumscale_state::apps::open_ports(state, viewer),
@@ -353,7 +354,7 @@ impl RenderContext<'_> {
     }
 
     fn ssh(&self) -> Arc<str> {
-        if self.has_access { self.policy.ssh_policy(self.state, self.viewer, self.now) } else { NO_SSH_RULES.into() }
+        if self.has_access { self.policy.ssh_policy(self.state, self.viewer, *self.now) } else { NO_SSH_RULES.into() }
     }
 }
 
