@@ -17,7 +17,8 @@ use quorumscale_config::{Config, FunnelListener, LiveConfig, ServerUrl};
 use quorumscale_control::ViaFormerUrl;
 use quorumscale_derp::{Certificate, PortSharing};
 use quorumscale_util::boxed;
-use rcgen::{CertificateParams, DnType, Issuer, KeyPair};
+use quorumscale_util::tls::generate_key;
+use rcgen::{CertificateParams, DnType, Issuer};
 use std::error::Error;
 use std::io;
 use std::net::SocketAddr;
@@ -205,7 +206,7 @@ fn temporary_acceptor() -> Result<TlsAcceptor, Box<dyn Error>> {
         params.distinguished_name.push(DnType::CommonName, name);
         params
     };
-    let (key, issuer) = (KeyPair::generate()?, Issuer::new(named("Quorumscale"), KeyPair::generate()?));
+    let (key, issuer) = (generate_key()?, Issuer::new(named("Quorumscale"), generate_key()?));
     let chain = named("Quorumscale client protocol").signed_by(&key, &issuer)?.pem();
     let origin = Path::new("the temporary certificate");
     let certificate = Certificate::from_pem(origin, chain.as_bytes(), key.serialize_pem().as_bytes())?;

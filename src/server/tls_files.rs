@@ -123,7 +123,7 @@ mod tests {
     fn expired_certificate_does_not_replace_valid_one() {
         let dir = tempfile::tempdir().expect("a directory");
         let files = TlsFiles { cert: dir.path().join("cert.pem"), key: dir.path().join("key.pem") };
-        let key = rcgen::KeyPair::generate().expect("a key");
+        let key = quorumscale_util::tls::generate_key().expect("a key");
         std::fs::write(&files.key, key.serialize_pem()).expect("a file");
         let write = |year: i32| {
             let mut params = rcgen::CertificateParams::new(["vpn.example".to_owned()]).expect("parameters");

@@ -99,7 +99,7 @@ mod tests {
         params.key_identifier_method = rcgen::KeyIdMethod::PreSpecified(vec![1, 2, 3]);
         params.use_authority_key_identifier_extension = true;
         params.is_ca = rcgen::IsCa::ExplicitNoCa;
-        let der = params.self_signed(&rcgen::KeyPair::generate().unwrap()).unwrap().der().to_vec();
+        let der = params.self_signed(&crate::tls::generate_key().unwrap()).unwrap().der().to_vec();
         let fields = CertificateFields::parse(&der).unwrap();
         assert_eq!((fields.serial, fields.authority_key_id), (vec![0, 0x87, 0x65], Some(vec![1, 2, 3])));
         assert_eq!((fields.common_names, fields.has_alternative_names), (vec!["b.example".into()], true));

@@ -36,6 +36,11 @@ pub fn provider() -> Arc<CryptoProvider> {
     Arc::new(provider)
 }
 
+/// Generates the key of a certificate. Every client supports P-256, and a handshake with P-384 costs many times more.
+pub fn generate_key() -> Result<rcgen::KeyPair, rcgen::Error> {
+    rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)
+}
+
 /// Returns a configuration that accepts the servers that `verifier` accepts.
 pub fn client_config(verifier: Arc<CertificateVerifier>) -> ClientConfig {
     ClientConfig::builder_with_provider(provider())
@@ -288,7 +293,7 @@ pub(crate) mod tests {
         let mut params = rcgen::CertificateParams::new(alternative_names).unwrap();
         params.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
         params.distinguished_name.push(rcgen::DnType::CommonName, "hooks.test");
-        let key = rcgen::KeyPair::generate().unwrap();
+        let key = generate_key().unwrap();
         let certificate = params.self_signed(&key).unwrap();
         let file = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(&file, certificate.pem()).unwrap();

@@ -98,7 +98,7 @@ impl Deployment {
     /// Replaces the self-signed certificate with one that expires at the start of a year.
     pub fn issue_certificate(&self, year: i32) {
         let (key, mut params) =
-            (rcgen::KeyPair::generate().unwrap(), rcgen::CertificateParams::new([NAME.into()]).unwrap());
+            (quorumscale_util::tls::generate_key().unwrap(), rcgen::CertificateParams::new([NAME.into()]).unwrap());
         params.not_after = rcgen::date_time_ymd(year, 1, 1);
         self.write("tls.crt", &params.self_signed(&key).unwrap().pem());
         self.write("tls.key", &key.serialize_pem());

@@ -2,7 +2,7 @@
 
 use super::process::Process;
 use super::wait::eventually;
-use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair};
+use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa};
 use std::os::unix::fs::{PermissionsExt, chown};
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -108,7 +108,7 @@ fn chown_to_nobody(path: &Path) {
 
 /// Writes a certificate for localhost, signed by a new private CA.
 fn write_certificates(dir: &Path, data: &Path) {
-    let key = || KeyPair::generate().expect("a key");
+    let key = || quorumscale_util::tls::generate_key().expect("a key");
     let mut params = CertificateParams::default();
     params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
     let ca = CertifiedIssuer::self_signed(params, key()).expect("a CA");

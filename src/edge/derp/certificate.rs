@@ -2,7 +2,7 @@
 
 use super::files::{self, FileError};
 use quorumscale_util::text_file;
-use rcgen::{CertificateParams, DnType, ExtendedKeyUsagePurpose, KeyPair, KeyUsagePurpose};
+use rcgen::{CertificateParams, DnType, ExtendedKeyUsagePurpose, KeyUsagePurpose};
 use rustls::client::verify_server_name;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
@@ -143,7 +143,7 @@ fn generate_pem(host: &str) -> Result<String, GenerateError> {
     // clock is behind and servers that run for years.
     params.not_before = rcgen::date_time_ymd(2020, 1, 1);
     params.not_after = rcgen::date_time_ymd(2049, 12, 31);
-    let key = KeyPair::generate()?;
+    let key = quorumscale_util::tls::generate_key()?;
     let certificate = params.self_signed(&key)?;
     Ok(certificate.pem() + &key.serialize_pem())
 }
@@ -151,6 +151,14 @@ fn generate_pem(host: &str) -> Result<String, GenerateError> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn generated_key_is_p256() {
+        let dir = tempfile::tempdir().unwrap();
+        let certificate = Certificate::load_or_make(&dir.path().join("relay.pem"), "127.0.0.1").unwrap();
+        let key = certificate.certified_key().unwrap().key;
+        assert!(key.choose_scheme(&[rustls::SignatureScheme::ECDSA_NISTP256_SHA256]).is_some());
+    }
 
     #[test]
     fn pin_survives_restart() {

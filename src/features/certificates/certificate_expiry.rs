@@ -13,7 +13,7 @@ mod tests {
     use super::*;
 
     fn ends(year: i32) -> Option<String> {
-        let key = rcgen::KeyPair::generate().unwrap();
+        let key = quorumscale_util::tls::generate_key().unwrap();
         let mut params = rcgen::CertificateParams::new(["hs.example.com".to_owned()]).unwrap();
         params.not_after = rcgen::date_time_ymd(year, 2, 3);
         let certificate = params.self_signed(&key).unwrap();
@@ -28,7 +28,7 @@ mod tests {
 
     #[test]
     fn invalid_certificate_has_no_expiry() {
-        let key = rcgen::KeyPair::generate().unwrap();
+        let key = quorumscale_util::tls::generate_key().unwrap();
         let params = rcgen::CertificateParams::new(["hs.example.com".to_owned()]).unwrap();
         let der = params.self_signed(&key).unwrap().der().to_vec();
         for length in 0..120 {

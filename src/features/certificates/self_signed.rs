@@ -9,7 +9,7 @@ use quorumscale_cluster::Cluster;
 use quorumscale_derp::Certificate;
 use quorumscale_state::{CertificateId, CertificateStep, Command, IssuedCertificate, Time};
 use quorumscale_util::sensitive::Sensitive;
-use rcgen::{CertificateParams, DnType, ExtendedKeyUsagePurpose, KeyPair};
+use rcgen::{CertificateParams, DnType, ExtendedKeyUsagePurpose};
 use rustls::server::{ClientHello, ResolvesServerCert};
 use rustls::sign::CertifiedKey;
 use sha2::{Digest, Sha256};
@@ -57,7 +57,7 @@ impl SelfSigned {
         params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
         params.not_before = rcgen::date_time_ymd(2020, 1, 1);
         params.not_after = rcgen::date_time_ymd(LAST_YEAR, 12, 31);
-        let key = KeyPair::generate()?;
+        let key = quorumscale_util::tls::generate_key()?;
         let (proposed_chain, proposed_key) = (params.self_signed(&key)?.pem(), Sensitive::new(key.serialize_pem()));
         let served = ArcSwap::new(open(&proposed_chain, proposed_key.as_bytes())?);
         Ok(Arc::new(Self { served, proposed_chain, proposed_key }))

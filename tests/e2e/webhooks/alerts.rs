@@ -55,8 +55,10 @@ async fn requests_and_lost_hosts_are_reported_once() {
 async fn expiring_certificate_is_reported() {
     let mut cluster = start(1).await;
     let receiver = subscribe(&cluster, "-e certificateExpiring").await;
-    let (key, mut params) =
-        (rcgen::KeyPair::generate().unwrap(), rcgen::CertificateParams::new([cluster.address(1).to_string()]).unwrap());
+    let (key, mut params) = (
+        quorumscale_util::tls::generate_key().unwrap(),
+        rcgen::CertificateParams::new([cluster.address(1).to_string()]).unwrap(),
+    );
     params.not_after = (std::time::SystemTime::now() + std::time::Duration::from_secs(24 * 3600)).into();
     let (certificate, key) =
         (cluster.file("crt", &params.self_signed(&key).unwrap().pem()), cluster.file("key", &key.serialize_pem()));

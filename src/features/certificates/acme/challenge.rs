@@ -9,7 +9,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use quorumscale_cluster::Cluster;
 use quorumscale_state::{CertificateChallenge, CertificateId};
-use rcgen::{CertificateParams, CustomExtension, KeyPair};
+use rcgen::{CertificateParams, CustomExtension};
 use rustls::pki_types::PrivateKeyDer;
 use rustls::server::{ClientHello, ResolvesServerCert};
 use rustls::sign::CertifiedKey;
@@ -108,7 +108,7 @@ enum ProofError {
 fn proof(name: &str, answer: &str) -> Result<CertifiedKey, ProofError> {
     let mut params = CertificateParams::new([name.to_owned()])?;
     params.custom_extensions.push(CustomExtension::new_acme_identifier(&Sha256::digest(answer.as_bytes())));
-    let key = KeyPair::generate()?;
+    let key = quorumscale_util::tls::generate_key()?;
     let certificate = params.self_signed(&key)?;
     let key = PrivateKeyDer::Pkcs8(key.serialize_der().into());
     let key = rustls::crypto::ring::sign::any_supported_type(&key)?;

@@ -177,7 +177,7 @@ impl OrderAttempt {
                 "the CA has no profile {name:?}: remove acme_profile, or use one of {offered:?}"
             )));
         }
-        let key = KeyPair::generate().map_err(LocalError::SigningRequest)?;
+        let key = quorumscale_util::tls::generate_key().map_err(LocalError::SigningRequest)?;
         let key = self.seal(CERTIFICATE_KEY, Sensitive::new(key.serialize_pem()).as_bytes())?;
         let names =
             [self.id.host_name.parse().map_or_else(|_| Identifier::Dns(self.id.host_name.clone()), Identifier::Ip)];

@@ -151,7 +151,7 @@ pub(super) mod tests {
     pub const EXAMPLE: &str = "aYhba4dGQEHhs3uEe6CuLN4ByNQ.AIdlQyE";
 
     pub fn certificate() -> String {
-        let signer = rcgen::KeyPair::generate().unwrap();
+        let signer = quorumscale_util::tls::generate_key().unwrap();
         let mut params = rcgen::CertificateParams::new(Vec::new()).unwrap();
         params.key_identifier_method =
             rcgen::KeyIdMethod::PreSpecified(URL_SAFE_NO_PAD.decode(EXAMPLE.split('.').next().unwrap()).unwrap());
@@ -160,7 +160,7 @@ pub(super) mod tests {
         let mut params = rcgen::CertificateParams::new(["vpn.example.com".to_owned()]).unwrap();
         params.serial_number = Some(rcgen::SerialNumber::from_slice(&[0x87, 0x65, 0x43, 0x21]));
         params.use_authority_key_identifier_extension = true;
-        params.signed_by(&rcgen::KeyPair::generate().unwrap(), &issuer).unwrap().pem()
+        params.signed_by(&quorumscale_util::tls::generate_key().unwrap(), &issuer).unwrap().pem()
     }
 
     /// Starts a CA that recommends the given renewal window, if any.
