@@ -31,6 +31,10 @@ const MEMORY_TABLE: usize = 4 << 20;
 /// default of 4, that takes 5% of the CPU time at 100,000 nodes.
 const FLUSHES_PER_COMPACTION: i32 = 16;
 
+/// How many old versions of a record a scan steps over before it seeks past them. Each flushed file can have one, and
+/// a seek reads a block of every file again, because there is no cache.
+const VERSIONS_BEFORE_SEEK: u64 = 4 * FLUSHES_PER_COMPACTION as u64;
+
 /// The size in bytes at which RocksDB starts a new file for its own messages (`LOG`). It keeps two
 /// of them.
 const ENGINE_LOG_LIMIT: usize = 4 << 20;
@@ -86,6 +90,7 @@ impl ColumnFamily {
             options.set_level_zero_file_num_compaction_trigger(FLUSHES_PER_COMPACTION);
             options.set_level_zero_slowdown_writes_trigger(2 * FLUSHES_PER_COMPACTION);
             options.set_level_zero_stop_writes_trigger(3 * FLUSHES_PER_COMPACTION);
+            options.set_max_sequential_skip_in_iterations(VERSIONS_BEFORE_SEEK);
         }
         options
     }
