@@ -8,7 +8,6 @@ use crate::fatal::die;
 #[cfg(any(test, feature = "testing"))]
 use crate::store::simulated::{Op, SimDisk, Tables};
 use quorumscale_state::ReplicaId;
-use quorumscale_util::boxed;
 use rocksdb::{
     BlockBasedOptions, ColumnFamilyDescriptor, ColumnFamilyRef, DB, DBCompressionType, DBIterator, DBRecoveryMode,
     Options, ReadOptions, WriteBatch,
@@ -16,7 +15,6 @@ use rocksdb::{
 use std::fs::{File, TryLockError};
 use std::io;
 use std::path::Path;
-use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 /// The size of the write-ahead log in bytes at which RocksDB flushes the column families that still
@@ -250,15 +248,14 @@ impl Disk {
     }
 
     /// Writes the memtables to table files, which frees their memory and the write-ahead log.
-    pub async fn flush_memtables(self: &Arc<Self>) {
-        let disk = self.clone();
-        let flush = move || match &disk.engine {
+    pub fn flush_memtables(&self) {
+        let flushed = match &self.engine {
             Engine::RocksDb(db) => ColumnFamily::ALL.iter().try_for_each(|family| db.flush_cf(&handle(db, *family))),
             #[cfg(any(test, feature = "testing"))]
             Engine::Simulated(_) => Ok(()),
         };
         // Nothing is lost, and the next write reports a failing disk.
-        if let Ok(Err(error)) = boxed::spawn_blocking(flush).await {
+        if let Err(error) = flushed {
             tracing::warn!(%error, "cannot flush the store's memtables");
         }
     }

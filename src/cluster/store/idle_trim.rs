@@ -5,6 +5,7 @@ use super::Store;
 use super::disk::Disk;
 use super::log_cache::LogCache;
 use crate::feed::Feed;
+use quorumscale_util::boxed;
 use quorumscale_util::timer_coalescing::Metronome;
 use std::sync::Arc;
 use std::time::Duration;
@@ -45,7 +46,8 @@ impl IdleTrim {
             self.trimmed = index;
             self.feed.forget_hashes_before(index - QUIET);
             self.recent.clear();
-            self.disk.flush_memtables().await;
+            let disk = self.disk.clone();
+            let _ = boxed::spawn_blocking(move || disk.flush_memtables()).await;
         }
     }
 }

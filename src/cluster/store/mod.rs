@@ -113,6 +113,7 @@ enum Purpose {
 
 /// A replica's open store.
 pub struct Store {
+    purpose: Purpose,
     disk: Arc<Disk>,
     recent: Arc<LogCache>,
     flusher: Flusher,
@@ -184,7 +185,7 @@ impl Store {
         }
         let syncs = Arc::new(syncs);
         let flusher = Flusher::start(disk.clone(), syncs.clone()).map_err(unread)?;
-        Ok((Self { disk, recent, flusher, snapshots, syncs }, machine, feed))
+        Ok((Self { purpose, disk, recent, flusher, snapshots, syncs }, machine, feed))
     }
 
     /// Returns the sync latency measurements.
@@ -206,6 +207,10 @@ impl Store {
     /// database is still open at exit.
     pub fn close(self) {
         drop(self.flusher);
+        // Otherwise, the next start would have to replay the write-ahead log before it can read anything.
+        if self.purpose == Purpose::Raft {
+            self.disk.flush_memtables();
+        }
         let started_at = Instant::now();
         let mut disk = self.disk;
         while let Err(shared) = Arc::try_unwrap(disk) {

@@ -548,3 +548,24 @@ fn corrupt_snapshot_file_is_not_used() {
     drop(machine);
     store.close();
 }
+
+#[test]
+fn stopped_replica_leaves_no_write_ahead_log_to_replay() {
+    let dir = tempfile::tempdir().unwrap();
+    let open = || Store::open_watched(dir.path(), ReplicaId(1), SyncLatency::new(Duration::ZERO)).unwrap();
+    let (store, mut machine, feed) = open();
+    filled(&mut machine, 50);
+    drop(machine);
+    store.close();
+    // Only the table files remain.
+    for file in std::fs::read_dir(directory(dir.path())).unwrap() {
+        let path = file.unwrap().path();
+        if path.extension().is_some_and(|extension| extension == "log") {
+            std::fs::write(path, b"").unwrap();
+        }
+    }
+    let (store, machine, reopened) = open();
+    assert_eq!(reopened.view().hash(), feed.view().hash());
+    drop(machine);
+    store.close();
+}
