@@ -1,6 +1,7 @@
 //! Periodically reads the records on disk and in memory, and the snapshot. Otherwise, corruption in rarely read data
 //! would go unnoticed until the data was needed.
 
+use crate::blocking::blocking;
 use crate::fatal::FatalExit;
 use crate::raft::node::RaftNode;
 use crate::repair::AT_NEXT_START;
@@ -44,8 +45,10 @@ impl Scrubber {
         }
     }
 
-    /// Checks all data every `cluster.scrub_interval`, or never if that is 0.
+    /// Checks the snapshot, which a start doesn't wait for. Then checks all data every `cluster.scrub_interval`, unless
+    /// that is 0.
     pub async fn scrub_continuously(self: Arc<Self>) {
+        self.check_snapshot().await;
         let pause = self.node.options().scrub_interval;
         if pause.is_zero() {
             return;
@@ -90,7 +93,7 @@ impl Scrubber {
     pub async fn check_snapshot(&self) {
         let Some(file) = self.snapshots.current() else { return };
         let checked = file.clone();
-        let Ok(Err(error)) = boxed::spawn_blocking(move || checked.check()).await else { return };
+        let Ok(Err(error)) = blocking(move || Ok(checked.check())).await else { return };
         // If a newer snapshot replaced this one in the meantime, the deleted file stays readable,
         // so that is not the cause.
         tracing::error!("snapshot {} is damaged ({error}): rebuilding it", file.path().display());

@@ -173,13 +173,14 @@ impl Store {
         let snapshots = Snapshots::open(&data_dir.join("snapshots")).map_err(unread)?;
         let recent = Arc::new(LogCache::default());
         let open = || StateMachine::open(disk.clone(), snapshots.clone(), recent.clone()).map_err(unread);
-        // The log and the snapshot can each take as long to read as the state.
+        // The log can take as long to read as the state.
         let (mut machine, mut feed) = std::thread::scope(|scope| {
-            let checks = scope.spawn(|| log::check(&disk).and_then(|()| snapshots.find_current()));
+            let checks = scope.spawn(|| log::check(&disk));
             let opened = open();
             let checked = checks.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
             checked.map_err(unread).and(opened)
         })?;
+        snapshots.find_current(&machine.contents().1).map_err(unread)?;
         if purpose == Purpose::Raft && migrate::run(&disk, &snapshots, &machine, data_dir)? {
             (machine, feed) = open()?;
         }

@@ -6,6 +6,7 @@
 //! in the order of their keys. A frame of length 0 ends them. After it come the number of records
 //! (8 bytes, little-endian) and the BLAKE2s-256 hash of everything before the hash.
 
+use super::migrate;
 use super::state_machine::AppliedPosition;
 use crate::wire;
 use prost::Message;
@@ -58,10 +59,10 @@ impl Snapshots {
         Ok(Self { dir: dir.into(), current: Arc::default() })
     }
 
-    /// Makes the latest intact snapshot the current one.
-    pub fn find_current(&self) -> io::Result<()> {
+    /// Makes the latest usable snapshot the current one. `applied` is the position of the state on disk.
+    pub fn find_current(&self, applied: &AppliedPosition) -> io::Result<()> {
         for path in self.files()?.into_iter().rev() {
-            match SnapshotFile::open(&path).and_then(|file| file.check().map(|()| file)) {
+            match SnapshotFile::open(&path).and_then(|file| self.check_before_start(&file, applied).map(|()| file)) {
                 Ok(file) => {
                     self.set_current(file);
                     break;
@@ -70,6 +71,16 @@ impl Snapshots {
             }
         }
         Ok(())
+    }
+
+    /// Verifies what a start relies on. That is usually only the log ID, which the file's name repeats. The scrubber
+    /// reads the rest once Raft runs, and a peer verifies the whole file before it installs it.
+    fn check_before_start(&self, file: &SnapshotFile, applied: &AppliedPosition) -> io::Result<()> {
+        let has_right_name = file.path() == self.path_for(file.applied()).as_path();
+        // Raft installs a snapshot that is ahead of the state.
+        let is_ahead = file.applied().last > applied.last;
+        let has_current_format = matches!(migrate::is_old(file), Ok(false));
+        if has_right_name && !is_ahead && has_current_format { Ok(()) } else { file.check() }
     }
 
     /// Returns the latest complete snapshot.
@@ -135,8 +146,7 @@ impl Snapshots {
 
     /// Renames a complete file, syncs the directory, and deletes old files.
     fn keep(&self, from: &Path, applied: &AppliedPosition) -> io::Result<SnapshotFile> {
-        let id = applied.last.map(|id| (id.index, id.leader_id.term, id.leader_id.node_id)).unwrap_or_default();
-        let path = self.dir.join(format!("{:020}-{}-{}{SUFFIX}", id.0, id.1, id.2));
+        let path = self.path_for(applied);
         fs::rename(from, &path)?;
         File::open(&*self.dir)?.sync_all()?;
         let files = self.files()?;
@@ -144,6 +154,11 @@ impl Snapshots {
             fs::remove_file(old)?;
         }
         SnapshotFile::open(&path)
+    }
+
+    fn path_for(&self, applied: &AppliedPosition) -> PathBuf {
+        let id = applied.last.map(|id| (id.index, id.leader_id.term, id.leader_id.node_id)).unwrap_or_default();
+        self.dir.join(format!("{:020}-{}-{}{SUFFIX}", id.0, id.1, id.2))
     }
 
     /// Returns the complete files, sorted by log index.

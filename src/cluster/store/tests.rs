@@ -530,7 +530,7 @@ fn corrupt_table_fails_scrub_and_start() {
 }
 
 #[test]
-fn corrupt_snapshot_file_is_not_used() {
+fn start_does_not_rely_on_a_corrupt_snapshot() {
     let dir = tempfile::tempdir().unwrap();
     let (store, mut machine, _) = Store::open(dir.path(), ReplicaId(1)).unwrap();
     filled(&mut machine, 50);
@@ -543,10 +543,42 @@ fn corrupt_snapshot_file_is_not_used() {
     assert!(store.snapshots().current().unwrap().check().is_err());
     drop(machine);
     store.close();
-    let (store, machine, _) = Store::open(dir.path(), ReplicaId(1)).unwrap();
-    assert!(store.snapshots().current().is_none(), "a new snapshot is built on demand");
-    drop(machine);
-    store.close();
+    // The snapshot is ahead of an empty state, so Raft would install it.
+    let empty = tempfile::tempdir().unwrap();
+    std::fs::create_dir(empty.path().join("snapshots")).unwrap();
+    std::fs::copy(file.path(), empty.path().join("snapshots").join(file.path().file_name().unwrap())).unwrap();
+    // The name doesn't confirm the log ID, up to which Raft would purge the log.
+    std::fs::rename(file.path(), file.path().with_file_name("00000000000000000007-9-9.snapshot")).unwrap();
+    for data_dir in [empty.path(), dir.path()] {
+        let (store, machine, _) = Store::open(data_dir, ReplicaId(1)).unwrap();
+        assert!(store.snapshots().current().is_none(), "a new snapshot is built on demand");
+        drop(machine);
+        store.close();
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn corrupt_snapshot_is_rebuilt_right_after_the_start() {
+    use crate::testing::{TestReplicas, create, eventually};
+    let mut replicas = TestReplicas::new(1, 1);
+    replicas.start_all(&[1]).await;
+    create(replicas.at(1), "alice").await;
+    replicas.stop(1).await;
+    // A first restart may write a snapshot to convert the log, which would hide the result.
+    replicas.start_all(&[1]).await;
+    replicas.replica(1).node.raft().trigger().snapshot().await.unwrap();
+    let current = |replicas: &TestReplicas| replicas.replica(1).snapshots.files().current();
+    eventually("there is a snapshot", || current(&replicas).is_some()).await;
+    replicas.stop(1).await;
+    for file in std::fs::read_dir(replicas.data_dir(1).join("snapshots")).unwrap() {
+        let path = file.unwrap().path();
+        let mut bytes = std::fs::read(&path).unwrap();
+        bytes.push(0);
+        std::fs::write(path, bytes).unwrap();
+    }
+    replicas.start_all(&[1]).await;
+    eventually("the snapshot is rebuilt", || current(&replicas).is_some_and(|file| file.check().is_ok())).await;
+    replicas.stop_all().await;
 }
 
 #[test]
