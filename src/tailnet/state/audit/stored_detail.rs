@@ -3,7 +3,7 @@
 
 use super::detail::AuditDetail;
 use crate::{Actor, AuditAuthor, AuditResource, AuditTarget};
-use serde::de::{DeserializeOwned, IgnoredAny};
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
@@ -54,15 +54,15 @@ impl StoredDetail {
 
     /// Returns the actor whose share the details count against, unless [`AuditDetail::shortened`] would remove nothing.
     pub fn charged_actor(&self) -> Option<Actor> {
-        #[derive(Deserialize)]
-        struct Outline {
-            actor: Actor,
-            text: Option<IgnoredAny>,
-            changes: Vec<IgnoredAny>,
-            unchanged: Option<IgnoredAny>,
+        // A start calls this for every entry. The actor is the first field, and the removable ones are the last.
+        const SHORT_ENDINGS: [&str; 2] =
+            [r#","text":null,"changes":[]}"#, r#","text":null,"changes":[],"unchanged":null}"#];
+        let json = self.0.get();
+        if SHORT_ENDINGS.into_iter().any(|ending| json.ends_with(ending)) {
+            return None;
         }
-        let Outline { actor, text, changes, unchanged } = self.read::<Outline>()?;
-        (text.is_some() || !changes.is_empty() || unchanged.is_some()).then_some(actor)
+        let mut fields = serde_json::Deserializer::from_str(json.strip_prefix(r#"{"actor":"#)?);
+        Actor::deserialize(&mut fields).ok()
     }
 
     fn read<T: DeserializeOwned>(&self) -> Option<T> {
@@ -96,6 +96,10 @@ mod tests {
             AuditDetail { text: Some(("subject".into(), "detail".into())), ..short.clone() },
             AuditDetail { changes: vec![change], ..short.clone() },
             AuditDetail { unchanged: Some(json!([])), ..short.clone() },
+            AuditDetail {
+                unchanged: serde_json::from_str(r#"{"a":1,"text":null,"changes":[]}"#).ok(),
+                ..short.clone()
+            },
         ] {
             let stored = StoredDetail::new(&detail);
             assert_eq!(table::stored_value(&stored), table::stored_value(&detail));
