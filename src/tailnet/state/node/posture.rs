@@ -80,8 +80,43 @@ pub struct PostureAttribute {
     pub updated: Time,
 }
 
-/// The custom attributes of a node. A node without attributes has no record.
-pub(crate) type PostureAttributes = BTreeMap<PostureName, PostureAttribute>;
+type AttributeMap = BTreeMap<PostureName, PostureAttribute>;
+
+/// The custom attributes of a node, sorted by name and stored as a map. A node without attributes has no record.
+///
+/// Most nodes have few, and a `BTreeMap` would take more than a kilobyte even for one.
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[serde(from = "AttributeMap")]
+pub(crate) struct PostureAttributes(Box<[(PostureName, PostureAttribute)]>);
+
+impl PostureAttributes {
+    pub fn iter(&self) -> impl Iterator<Item = (&PostureName, &PostureAttribute)> {
+        self.0.iter().map(|(name, attribute)| (name, attribute))
+    }
+
+    pub fn values(&self) -> impl Iterator<Item = &PostureAttribute> {
+        self.0.iter().map(|(_, attribute)| attribute)
+    }
+
+    fn get(&self, name: &str) -> Option<&PostureAttribute> {
+        let position = self.0.binary_search_by(|(other, _)| other.as_str().cmp(name)).ok()?;
+        Some(&self.0[position].1)
+    }
+}
+
+impl From<AttributeMap> for PostureAttributes {
+    fn from(attributes: AttributeMap) -> Self {
+        let mut sorted = Vec::with_capacity(attributes.len());
+        sorted.extend(attributes);
+        Self(sorted.into_boxed_slice())
+    }
+}
+
+impl Serialize for PostureAttributes {
+    fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_map(self.iter())
+    }
+}
 
 /// The changes to one node's attributes. `None` deletes an attribute, and attributes that are not listed are kept.
 pub type PostureUpdate = BTreeMap<PostureName, Option<PostureSetting>>;
@@ -252,7 +287,7 @@ fn updated(
     node: NodeId,
     update: &PostureUpdate,
     edit: &PostureEdit,
-) -> Result<PostureAttributes, Refused> {
+) -> Result<AttributeMap, Refused> {
     let mut attributes = attributes_of(txn, node);
     for (name, setting) in update {
         let Some(PostureSetting { value, expiry }) = setting.clone() else {
@@ -299,15 +334,15 @@ pub(crate) fn clear(txn: &mut Transaction, node: NodeId) {
     txn.delete::<PostureAttributeTable>(&node);
 }
 
-fn attributes_of(state: &State, node: NodeId) -> PostureAttributes {
+fn attributes_of(state: &State, node: NodeId) -> AttributeMap {
     state.posture_attributes(node).map(|(name, attribute)| (name.clone(), attribute.clone())).collect()
 }
 
-fn store(txn: &mut Transaction, node: NodeId, attributes: PostureAttributes) {
+fn store(txn: &mut Transaction, node: NodeId, attributes: AttributeMap) {
     if attributes.is_empty() {
         clear(txn, node);
     } else {
-        txn.put::<PostureAttributeTable>(node, attributes);
+        txn.put::<PostureAttributeTable>(node, PostureAttributes::from(attributes));
     }
 }
 
@@ -318,7 +353,7 @@ pub(crate) fn describe(txn: &Transaction, edit: &PostureEdit) -> Option<AuditEve
         let before = txn.record_before::<PostureAttributeTable>(&node);
         for name in update.keys() {
             let after = txn.posture_attribute(node, name.as_str());
-            if before.as_ref().and_then(|before| before.get(name)) == after {
+            if before.as_ref().and_then(|before| before.get(name.as_str())) == after {
                 continue;
             }
             nodes.insert(node);

@@ -5,6 +5,7 @@ use crate::apply::{Edited, Transaction};
 use crate::apps::{self, App};
 use crate::credential::keys;
 use crate::node::fixed_addresses;
+use crate::node::posture::PostureAttributes;
 use crate::table::declaration::Parent;
 use crate::table::{
     ImpliedRoutes, LockKeys, NodeSignatures, Nodes, People, PostureAttributeTable, Services, SshApprovals, TrashItems,
@@ -221,7 +222,7 @@ fn restore_node(txn: &mut Transaction, deleted: &DeletedNode) -> Result<(), Refu
     let mut attributes = attributes.clone();
     attributes.retain(|_, attribute| attribute.expiry.is_none_or(|expiry| expiry > now));
     if !attributes.is_empty() {
-        txn.put::<PostureAttributeTable>(id, attributes);
+        txn.put::<PostureAttributeTable>(id, PostureAttributes::from(attributes));
     }
     if let Some(route) = implied_route {
         txn.put::<ImpliedRoutes>(id, *route);
