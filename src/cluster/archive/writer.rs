@@ -303,7 +303,9 @@ impl Writer<'_> {
         let damage = loop {
             let (count, expected) = tip.borrow().clone();
             let replayed = chain.replay::<Hashes>(&storage, key, count, Limit::default(), |_| {}).await;
-            let (failure, pause) = match replayed.map(|replay| segment::digest(&replay.hash)) {
+            let digest = replayed.map(|replay| segment::digest(&replay.hash));
+            quorumscale_util::work::report_long_work();
+            let (failure, pause) = match digest {
                 Ok(hash) if hash == expected => {
                     backoff.reset();
                     self.update(|it| {

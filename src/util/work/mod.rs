@@ -20,7 +20,8 @@ pub use account::{Account, Usage, count_refusal};
 pub use debt::Debt;
 pub use lane::inherit;
 pub(crate) use lane::inherit_boxed;
-pub use slow::{SlowLock, at_low_priority, blocking, long_work_ended};
+pub(crate) use slow::report_if_long;
+pub use slow::{SlowLock, at_low_priority, blocking, long_work_ended, report_long_work};
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;

@@ -19,12 +19,18 @@ pub async fn long_work_ended() {
     LONG_WORK_ENDED.notified().await;
 }
 
-fn report_if_long(work: &mut dyn FnMut()) {
+/// Reports the end of a long computation that ran in several steps, once its memory is freed.
+pub fn report_long_work() {
+    LONG_WORK_ENDED.notify_one();
+}
+
+pub(crate) fn report_if_long<T>(work: impl FnOnce() -> T) -> T {
     let started = cpu_time();
-    work();
+    let result = work();
     if cpu_time().saturating_sub(started) >= LONG {
-        LONG_WORK_ENDED.notify_one();
+        report_long_work();
     }
+    result
 }
 
 /// Runs `work` on this thread. If that is an async worker, another thread takes over its tasks.

@@ -59,6 +59,27 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn long_blocking_task_returns_its_memory() {
+        if passed_in_own_process() {
+            return;
+        }
+        tokio::spawn(allocator::give_back_after_long_work());
+        let resident = || Process::now().resident_bytes.unwrap();
+        let compute = move || {
+            let end = work::cpu_time() + Duration::from_millis(150);
+            while work::cpu_time() < end {}
+            (free_100_megabytes(), resident())
+        };
+        let (_last, peak) = boxed::spawn_blocking(compute).await.unwrap();
+        let returned = async {
+            while resident() + (50 << 20) > peak {
+                tokio::time::sleep(Duration::from_millis(10)).await;
+            }
+        };
+        tokio::time::timeout(Duration::from_secs(30), returned).await.expect("the memory should be returned");
+    }
+
+    #[tokio::test]
     async fn long_work_returns_its_memory() {
         if passed_in_own_process() {
             return;
