@@ -259,14 +259,19 @@ def print_resources(samples: list[dict[str, float]]) -> bool:
 
 
 def print_heap_trend(samples: list[dict[str, float]]) -> bool:
-    """Prints each heap's Theil-Sen slope, which the peaks of backups don't distort. Returns true if all are level."""
+    """Prints each heap's seasonal Theil-Sen slope, which peaks don't distort. Returns true if all are level.
+
+    The last third of a whole day has two backup intervals. Only samples at the same point of both are compared, because
+    memory that rises within each interval and is freed at its end would otherwise count as growth.
+    """
     rows = []
+    season, tolerance = DURATION / 6, DURATION / min(SAMPLES, DURATION) / 2
     for replica in REPLICAS:
         last = [it for it in samples if it["replica"] == replica and it["seconds"] >= DURATION * 2 / 3]
-        if len(last) < 2:
+        pairs = [(a, b) for a, b in itertools.combinations(last, 2) if abs(b["seconds"] - a["seconds"] - season) <= tolerance]
+        if not pairs:
             rows.append([f"replica {replica}", None, None, None, "no data"])
             continue
-        pairs = itertools.combinations(last, 2)
         slope = statistics.median((b["memory_mib"] - a["memory_mib"]) / (b["seconds"] - a["seconds"]) for a, b in pairs)
         heap = statistics.median(it["memory_mib"] for it in last)
         growth = slope * DURATION / 3
