@@ -583,21 +583,31 @@ async fn corrupt_snapshot_is_rebuilt_right_after_the_start() {
 
 #[test]
 fn stopped_replica_leaves_no_write_ahead_log_to_replay() {
-    let dir = tempfile::tempdir().unwrap();
-    let open = || Store::open_watched(dir.path(), ReplicaId(1), SyncLatency::new(Duration::ZERO)).unwrap();
-    let (store, mut machine, feed) = open();
-    filled(&mut machine, 50);
-    drop(machine);
-    store.close();
-    // Only the table files remain.
-    for file in std::fs::read_dir(directory(dir.path())).unwrap() {
-        let path = file.unwrap().path();
-        if path.extension().is_some_and(|extension| extension == "log") {
-            std::fs::write(path, b"").unwrap();
+    // The tables alone must reach the sync marker, whichever kind of write came last.
+    for last_write in ["put", "delete", "delete range"] {
+        let dir = tempfile::tempdir().unwrap();
+        let syncs = SyncLatency::new(Duration::ZERO);
+        let (store, mut machine, feed) = Store::open_watched(dir.path(), ReplicaId(1), syncs).unwrap();
+        filled(&mut machine, 50);
+        let mut batch = store.disk.batch();
+        match last_write {
+            "put" => batch.put(disk::ColumnFamily::LogMeta, b"unused", b""),
+            "delete" => batch.delete(disk::ColumnFamily::LogMeta, b"unused"),
+            _ => batch.delete_range(disk::ColumnFamily::Log, b"a", b"b"),
         }
+        batch.write();
+        store.disk.sync();
+        drop(machine);
+        store.close();
+        for file in std::fs::read_dir(directory(dir.path())).unwrap() {
+            let path = file.unwrap().path();
+            if path.extension().is_some_and(|extension| extension == "log") {
+                std::fs::write(path, b"").unwrap();
+            }
+        }
+        let (store, machine, reopened) = Store::open(dir.path(), ReplicaId(1)).unwrap();
+        assert_eq!(reopened.view().hash(), feed.view().hash(), "{last_write}");
+        drop(machine);
+        store.close();
     }
-    let (store, machine, reopened) = open();
-    assert_eq!(reopened.view().hash(), feed.view().hash());
-    drop(machine);
-    store.close();
 }
