@@ -73,7 +73,7 @@ impl Snapshots {
         Ok(())
     }
 
-    /// Verifies what a start relies on. That is usually only the log ID, which the file's name repeats. The scrubber
+    /// Verifies the parts that a start needs. That is usually only the log ID, which the file name repeats. The scrubber
     /// reads the rest once Raft runs, and a peer verifies the whole file before it installs it.
     fn check_before_start(&self, file: &SnapshotFile, applied: &AppliedPosition) -> io::Result<()> {
         let has_right_name = file.path() == self.path_for(file.applied()).as_path();

@@ -583,7 +583,7 @@ async fn corrupt_snapshot_is_rebuilt_right_after_the_start() {
 
 #[test]
 fn stopped_replica_leaves_no_write_ahead_log_to_replay() {
-    // The tables alone must reach the sync marker, whichever kind of write came last.
+    // The table files must reach the sync marker, regardless of the kind of the last write.
     for last_write in ["put", "delete", "delete range"] {
         let dir = tempfile::tempdir().unwrap();
         let syncs = SyncLatency::new(Duration::ZERO);
