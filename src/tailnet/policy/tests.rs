@@ -203,35 +203,27 @@ pub(super) fn tailnet(users: &[&str]) -> State {
     let users: Vec<_> = users.iter().map(|name| (*name, "")).collect();
     let mut state = state(&users);
     for n in 1..=users.len() as u8 {
-        let hash = SecretHash::of("k");
-        run(
-            &mut state,
-            Command::CreatePreAuthKey {
-                prefix: format!("k{n}"),
-                hash,
-                owner: Owner::User(UserId(n.into())),
-                reusable: false,
-                ephemeral: false,
-                expiration: None,
-                note: Default::default(),
-                preapproved: false,
-            },
-        );
-        run(
-            &mut state,
-            Command::RegisterWithKey {
-                prefix: format!("k{n}"),
-                hash,
-                registration: Registration::new(
-                    MachineKey([n; 32]),
-                    NodeKey([n; 32]),
-                    Hostinfo::default(),
-                    CapVer(142),
-                ),
-            },
-        );
+        register(&mut state, n, Owner::User(UserId(n.into())), Hostinfo::default());
     }
     state
+}
+
+/// Registers a node with a new auth key. All of its keys are derived from `seed`, which no other node may have.
+pub(super) fn register(state: &mut State, seed: u8, owner: Owner, hostinfo: Hostinfo) {
+    let (prefix, hash) = (format!("k{seed}"), SecretHash::of("k"));
+    let key = Command::CreatePreAuthKey {
+        prefix: prefix.clone(),
+        hash,
+        owner,
+        reusable: false,
+        ephemeral: false,
+        expiration: None,
+        note: Default::default(),
+        preapproved: false,
+    };
+    run(state, key);
+    let registration = Registration::new(MachineKey([seed; 32]), NodeKey([seed; 32]), hostinfo, CapVer(142));
+    run(state, Command::RegisterWithKey { prefix, hash, registration });
 }
 
 #[test]

@@ -2,13 +2,13 @@
 
 use super::super::CompiledPolicies;
 use super::super::explain::{Explanation, Question, explain};
-use super::super::tests::{run, set, tailnet};
+use super::super::tests::{register, run, set, tailnet};
 use super::*;
 use ipnet::IpNet;
 use proptest::prelude::{ProptestConfig, prop_assert, proptest};
 use proptest::test_runner::RngSeed;
-use quorumscale_state::{Command, NodeId, Owner, Registration, SecretHash, Tag};
-use quorumscale_tailcfg::{CapVer, Hostinfo, MachineKey, NodeKey};
+use quorumscale_state::{Command, NodeId, Owner, Tag};
+use quorumscale_tailcfg::Hostinfo;
 
 const ROUTES: [&str; 3] = ["10.1.0.0/16", "0.0.0.0/0", "::/0"];
 const TAGS: [&str; 3] = ["tag:db", "tag:a", "tag:b"];
@@ -17,23 +17,10 @@ const TAGS: [&str; 3] = ["tag:db", "tag:a", "tag:b"];
 fn world() -> State {
     let mut state = tailnet(&["alice", "bob", "carol"]);
     for (n, tag) in (4u8..).zip(TAGS) {
-        let (prefix, hash) = (format!("k{n}"), SecretHash::of("k"));
-        let key = Command::CreatePreAuthKey {
-            prefix: prefix.clone(),
-            hash,
-            owner: Owner::User(UserId(1)),
-            reusable: false,
-            ephemeral: false,
-            expiration: None,
-            note: Default::default(),
-            preapproved: false,
-        };
-        run(&mut state, key);
         let routes = if n == 4 { &[][..] } else { &ROUTES[..] };
         let hostinfo = serde_json::json!({"Hostname": tag.replace("tag:", "gw-"), "RoutableIPs": routes}).to_string();
         let hostinfo = Hostinfo::parse(&hostinfo).expect("a valid Hostinfo");
-        let registration = Registration::new(MachineKey([n; 32]), NodeKey([n; 32]), hostinfo, CapVer(142));
-        run(&mut state, Command::RegisterWithKey { prefix, hash, registration });
+        register(&mut state, n, Owner::User(UserId(1)), hostinfo);
         let (id, policy_version) = (NodeId(n.into()), state.policy_version());
         run(&mut state, Command::SetTags { id, tags: [tag.parse().expect("valid tag")].into(), policy_version });
         let routes = routes.iter().map(|route| route.parse().expect("valid prefix")).collect();

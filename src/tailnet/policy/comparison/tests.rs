@@ -1,7 +1,7 @@
-use super::super::tests::{run, tailnet};
+use super::super::tests::{register, run, tailnet};
 use super::*;
-use quorumscale_state::{Command, NodeId, Owner, Registration, SecretHash};
-use quorumscale_tailcfg::{CapVer, Hostinfo, MachineKey, NodeKey};
+use quorumscale_state::{Command, NodeId, Owner};
+use quorumscale_tailcfg::Hostinfo;
 
 /// Returns a state with nodes for alice, bob and carol (1 to 3) and a tagged server (4).
 fn world() -> State {
@@ -109,24 +109,11 @@ fn covers_ssh_and_capabilities() {
 fn unchanged_routes_are_not_listed_for_each_user() {
     let names: Vec<String> = (0..100).map(|n| format!("u{n}")).collect();
     let mut state = tailnet(&names.iter().map(String::as_str).collect::<Vec<_>>());
-    let (prefix, hash) = (String::from("router"), SecretHash::of("router"));
-    let key = Command::CreatePreAuthKey {
-        prefix: prefix.clone(),
-        hash,
-        owner: Owner::Tags(["tag:server".parse().expect("valid tag")].into()),
-        reusable: false,
-        ephemeral: false,
-        expiration: None,
-        note: Default::default(),
-        preapproved: false,
-    };
-    run(&mut state, key);
     let routes: Vec<String> = (0..1000).map(|n| format!("10.1.{}.{}/32", n / 100, n % 100 * 2)).collect();
     let report = serde_json::json!({"Hostname": "router", "RoutableIPs": routes});
     let hostinfo = Hostinfo::parse(&report.to_string()).expect("a valid Hostinfo");
     let routes = hostinfo.routable_ips.iter().copied().collect();
-    let registration = Registration::new(MachineKey([250; 32]), NodeKey([250; 32]), hostinfo, CapVer(142));
-    run(&mut state, Command::RegisterWithKey { prefix, hash, registration });
+    register(&mut state, 250, Owner::Tags(["tag:server".parse().expect("valid tag")].into()), hostinfo);
     run(&mut state, Command::SetApprovedRoutes { id: NodeId(101), routes });
     let before = policy(
         r#""grants": [{"src": ["autogroup:member"], "dst": ["autogroup:self"], "ip": ["*"]},

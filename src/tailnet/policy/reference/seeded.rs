@@ -1,9 +1,9 @@
 //! Generates states and policy texts from a seed, for tests that compare a fast evaluation with a direct one.
 
 use crate::Policy;
-use crate::tests::{run, state};
+use crate::tests::{register, run, state};
 use quorumscale_state::*;
-use quorumscale_tailcfg::{CapVer, Hostinfo, MachineKey, NodeKey};
+use quorumscale_tailcfg::{Hostinfo, NodeKey};
 use serde_json::{Value, json};
 
 /// Names that match nodes by their owner. `d@` and `tag:z` have no nodes.
@@ -66,22 +66,10 @@ impl Seeded {
     pub fn state(&mut self) -> State {
         let mut state = state(&[("a", "a@x.org"), ("b", "b@x.org"), ("c", "c@y.org"), ("d", "")]);
         for n in 1..=14 {
-            let (prefix, hash) = (format!("k{n}"), SecretHash::of("k"));
-            let key = Command::CreatePreAuthKey {
-                prefix: prefix.clone(),
-                hash,
-                owner: self.owner(),
-                reusable: false,
-                ephemeral: false,
-                expiration: None,
-                note: Default::default(),
-                preapproved: false,
-            };
-            run(&mut state, key);
+            let owner = self.owner();
             let hostinfo = self.hostinfo(&format!("n{n}"), 4);
             let routes = hostinfo.routable_ips.iter().copied().filter(|_| self.below(5) > 0).collect();
-            let registration = Registration::new(MachineKey([n; 32]), NodeKey([n; 32]), hostinfo, CapVer(142));
-            run(&mut state, Command::RegisterWithKey { prefix, hash, registration });
+            register(&mut state, n, owner, hostinfo);
             run(&mut state, Command::SetApprovedRoutes { id: NodeId(n.into()), routes });
         }
         for n in 0..self.below(3) as u8 {

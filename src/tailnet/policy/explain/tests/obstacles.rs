@@ -1,8 +1,9 @@
 //! Queries about connections that a rule allows, but that fail for another reason.
 
 use super::*;
-use quorumscale_state::{Registration, SecretHash};
-use quorumscale_tailcfg::{CapVer, Hostinfo, MachineKey, NodeKey};
+use crate::tests::register;
+use quorumscale_state::Owner;
+use quorumscale_tailcfg::Hostinfo;
 
 const POLICY: &str = r#"{
   "grants": [{"src": ["alice@"], "dst": ["10.1.0.0/16", "autogroup:internet", "autogroup:self"], "ip": ["22", "80"]}],
@@ -11,21 +12,8 @@ const POLICY: &str = r#"{
 
 /// Adds node 6, which belongs to alice and reports this `Hostinfo`.
 pub(super) fn with_node(hostinfo: &str) -> State {
-    let (mut state, prefix, hash) = (world(), String::from("extra"), SecretHash::of("extra"));
-    let key = Command::CreatePreAuthKey {
-        prefix: prefix.clone(),
-        hash,
-        owner: quorumscale_state::Owner::User(UserId(1)),
-        reusable: false,
-        ephemeral: false,
-        expiration: None,
-        note: Default::default(),
-        preapproved: false,
-    };
-    run(&mut state, key);
-    let hostinfo = Hostinfo::parse(hostinfo).expect("a valid Hostinfo");
-    let registration = Registration::new(MachineKey([6; 32]), NodeKey([6; 32]), hostinfo, CapVer(142));
-    run(&mut state, Command::RegisterWithKey { prefix, hash, registration });
+    let mut state = world();
+    register(&mut state, 6, Owner::User(UserId(1)), Hostinfo::parse(hostinfo).expect("a valid Hostinfo"));
     state
 }
 
