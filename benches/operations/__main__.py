@@ -24,6 +24,7 @@ SCALES = [1, 10]
 SEED = int(os.environ.get("SEED", "1"))
 RUNS = int(os.environ.get("RUNS", "2"))
 CLOCK = os.environ.get("CLOCK")
+STEPS = os.environ.get("STEPS", "")
 JUDGES_WALL_TIME = not CLOCK
 # A scheduled backup starts five seconds after the server, and would count toward some step.
 STARTUP_TASKS_SECONDS = 7
@@ -56,7 +57,7 @@ def measure(scale: int) -> dict[cases.Step, Cost]:
         runner = cases.Runner(server, browser, json.loads((directory / "values.json").read_text()) | SINKS)
         time.sleep(STARTUP_TASKS_SECONDS)
         server.wait_until_idle()
-        for step in steps:
+        for step in cases.select(steps, STEPS):
             if step.verb == "skip":
                 continue
             try:

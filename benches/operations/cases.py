@@ -50,6 +50,20 @@ def read() -> Iterator[Step]:
                 yield Step(f"{path.name}:{number}", *found.groups())
 
 
+def select(steps: list[Step], pattern: str) -> list[Step]:
+    """Returns the steps that match a regular expression, and as setup, those that save their values and files."""
+    selected: list[Step] = []
+    needed: set[str] = set()
+    for step in reversed(steps):
+        saved = {step.text.split()[0]} if step.verb == "file" else {it.split("=")[0] for it in (step.saves or "").split()}
+        matches = re.search(pattern, str(step))
+        if matches or saved & needed:
+            selected.append(step if matches else dataclasses.replace(step, mode="setup"))
+            values = {name.removesuffix("_json") for name in string.Template(step.text).get_identifiers()}
+            needed = needed - saved | values | {word for word in step.text.split() if "." in word} | {f"{step.caller}_key"}
+    return selected[::-1]
+
+
 def extract(text: str, source: str) -> str:
     if source == "*":
         return text
