@@ -3,19 +3,22 @@
 //! terminated by an empty frame. The last frame holds the [`Totals`] as JSON.
 
 use super::Kind;
+use crate::integrity::record_hasher::RecordHasher;
 use crate::wire;
 use prost::Message;
-use quorumscale_state::{Row, State};
+use quorumscale_state::State;
 use quorumscale_util::sensitive::Sensitive;
 use serde::{Deserialize, Serialize};
-use std::io::{self, Read, Write};
+use std::io::{self, BufReader, BufWriter, Read, Write};
 
 /// The version of the format.
 const FORMAT: u32 = 1;
 /// The maximum frame length, which matches the largest log entry.
 const FRAME_LIMIT: u32 = 64 << 20;
-/// The zstd level. Backups are kept for a long time, so size matters more than speed. This level still outpaces a disk.
-const COMPRESSION: i32 = 3;
+/// The zstd level. Records are so alike that the next levels take longer without making the file smaller.
+const COMPRESSION: i32 = 1;
+/// The size of the buffers for uncompressed data. Each call to zstd costs more than copying a record.
+const BUFFER: usize = 64 << 10;
 
 /// The first frame of a backup.
 #[derive(Clone, Deserialize, Serialize)]
@@ -80,26 +83,38 @@ impl Manifest {
     pub const FORMAT: u32 = FORMAT;
 }
 
+impl Totals {
+    fn of(hasher: RecordHasher) -> Self {
+        let hashes = hasher.finish();
+        let kinds = hashes.kinds.into_iter();
+        let kinds: Vec<Kind> =
+            kinds.map(|(name, records, hash)| Kind { name: name.into(), records, hash: hex::encode(hash) }).collect();
+        Self { records: kinds.iter().map(|kind| kind.records).sum(), hash: hex::encode(hashes.all), kinds }
+    }
+}
+
 /// Writes the whole state.
 pub fn write(out: impl Write, manifest: &Manifest, state: &State) -> io::Result<()> {
-    let mut out = zstd::Encoder::new(out, COMPRESSION)?;
+    let mut out = BufWriter::with_capacity(BUFFER, zstd::Encoder::new(out, COMPRESSION)?);
     frame(&mut out, &serde_json::to_vec(manifest)?)?;
-    let mut sums = Sums::default();
+    let (mut hasher, mut bytes) = (RecordHasher::default(), Vec::<u8>::new());
     for row in state.rows() {
         let value = row.value.unwrap_or_default();
-        sums.add(&row.key, &value);
-        frame(&mut out, &wire::SnapshotRow { key: row.key, value }.encode_to_vec())?;
+        hasher.add(&row.key, &value);
+        bytes.clear();
+        wire::SnapshotRow { key: row.key, value }.encode(&mut bytes).map_err(io::Error::other)?;
+        frame(&mut out, &bytes)?;
     }
     out.write_all(&0u32.to_le_bytes())?;
-    frame(&mut out, &serde_json::to_vec(&sums.totals())?)?;
-    out.finish()?.flush()
+    frame(&mut out, &serde_json::to_vec(&Totals::of(hasher))?)?;
+    out.into_inner().map_err(io::IntoInnerError::into_error)?.finish()?.flush()
 }
 
 /// Reads the whole archive, calls `each` with every record, and checks that nothing is missing or
 /// changed.
 pub fn read(input: impl Read, mut each: impl FnMut(Vec<u8>, Vec<u8>)) -> Result<(Manifest, Totals), ArchiveError> {
     let damaged = |reason: &str| ArchiveError::Damaged(reason.into());
-    let mut input = zstd::Decoder::new(input)?;
+    let mut input = BufReader::with_capacity(BUFFER, zstd::Decoder::new(input)?);
     let manifest = next(&mut input)?.ok_or_else(|| damaged("its manifest is missing"))?;
     let format: Format = serde_json::from_slice(&manifest).map_err(|_| damaged("its manifest is malformed"))?;
     if format.format > FORMAT {
@@ -109,15 +124,15 @@ pub fn read(input: impl Read, mut each: impl FnMut(Vec<u8>, Vec<u8>)) -> Result<
     if manifest.command_format > quorumscale_state::COMMAND_FORMAT {
         return Err(ArchiveError::NewerRelease(manifest.release));
     }
-    let mut sums = Sums::default();
+    let mut hasher = RecordHasher::default();
     while let Some(bytes) = next(&mut input)? {
         let row = wire::SnapshotRow::decode(bytes.as_slice()).map_err(|_| damaged("a record is malformed"))?;
-        sums.add(&row.key, &row.value);
+        hasher.add(&row.key, &row.value);
         each(row.key, row.value);
     }
     let expected = next(&mut input)?.ok_or_else(|| damaged("its trailer is missing"))?;
     let expected: Totals = serde_json::from_slice(&expected).map_err(|_| damaged("its trailer is malformed"))?;
-    let found = sums.totals();
+    let found = Totals::of(hasher);
     if expected != found {
         return Err(damaged("its hash does not match"));
     }
@@ -130,9 +145,9 @@ pub fn read(input: impl Read, mut each: impl FnMut(Vec<u8>, Vec<u8>)) -> Result<
 
 /// Counts and hashes records, which must be in key order.
 pub fn totals(rows: &[(Vec<u8>, Vec<u8>)]) -> Totals {
-    let mut sums = Sums::default();
-    rows.iter().for_each(|(key, value)| sums.add(key, value));
-    sums.totals()
+    let mut hasher = RecordHasher::default();
+    rows.iter().for_each(|(key, value)| hasher.add(key, value));
+    Totals::of(hasher)
 }
 
 #[derive(Deserialize)]
@@ -161,43 +176,4 @@ fn next(input: &mut impl Read) -> Result<Option<Vec<u8>>, ArchiveError> {
     let mut bytes = vec![0; length as usize];
     input.read_exact(&mut bytes)?;
     Ok(Some(bytes))
-}
-
-/// Counts and hashes records, in total and by kind.
-#[derive(Default)]
-struct Sums {
-    records: u64,
-    hash: blake2s_simd::State,
-    kinds: Vec<(&'static str, u64, blake2s_simd::State)>,
-}
-
-impl Sums {
-    fn add(&mut self, key: &[u8], value: &[u8]) {
-        let name = Row::kind(key);
-        if self.kinds.last().is_none_or(|(last, ..)| *last != name) {
-            self.kinds.push((name, 0, blake2s_simd::State::new()));
-        }
-        self.records += 1;
-        let Some((_, records, hash)) = self.kinds.last_mut() else { return };
-        *records += 1;
-        for part in [key, value] {
-            for hash in [&mut self.hash, &mut *hash] {
-                hash.update(&(part.len() as u64).to_be_bytes());
-                hash.update(part);
-            }
-        }
-    }
-
-    fn totals(self) -> Totals {
-        let kind = |(name, records, hash): (&str, u64, blake2s_simd::State)| Kind {
-            name: name.into(),
-            records,
-            hash: hex::encode(hash.finalize()),
-        };
-        Totals {
-            records: self.records,
-            hash: hex::encode(self.hash.finalize()),
-            kinds: self.kinds.into_iter().map(kind).collect(),
-        }
-    }
 }

@@ -40,7 +40,7 @@ const MAX_GRACE: Duration = Duration::from_secs(600);
 const SAVE_NOW_TIMEOUT: Duration = Duration::from_secs(15);
 /// The first and the longest interval at which that backup's replica is polled.
 const FIRST_POLL: Duration = Duration::from_millis(20);
-const LONGEST_POLL: Duration = Duration::from_millis(200);
+const LONGEST_POLL: Duration = Duration::from_millis(80);
 /// How long the replicas get to apply the changes that the backup must include.
 const APPLY_TIMEOUT: Duration = Duration::from_secs(1);
 

@@ -1,6 +1,7 @@
 //! Tracks the results of replica comparisons: which replicas have diverged, and whether writes are allowed.
 
 pub mod comparison;
+pub mod record_hasher;
 pub mod scrub;
 pub mod verify;
 
