@@ -1,6 +1,7 @@
 //! Checks that all replicas have the same records. Each replica hashes its records at one log
 //! index, and compares its disk with its memory.
 
+use super::record_hasher::RecordHasher;
 use crate::peer::{ConnectError, ConnectionPurpose};
 use crate::raft::node::RaftNode;
 use crate::read::Reader;
@@ -9,9 +10,10 @@ use crate::wire::{self, digest_response};
 use crate::write::Writer;
 use crate::{Unavailable, Verification, VerifiedReplica, WriteContext};
 use futures::future::join_all;
-use quorumscale_state::{Command, ReplicaId, Row, State};
+use quorumscale_state::{Command, ReplicaId, State};
 use quorumscale_util::boxed::{self, SpawnBoxed};
 use std::collections::BTreeMap;
+use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -144,7 +146,7 @@ impl Verifier {
 
     async fn digest_state(&self, state: State) -> wire::DigestResponse {
         let record_checker = self.record_checker.clone();
-        let work = move || (kinds(&state), record_checker.audit(|_| true));
+        let work = move || hash_and_check(&state, &record_checker);
         let (kinds, differs_on_disk, disk_problem) = match boxed::spawn_blocking(work).await {
             Ok((kinds, Ok(RecordCheck { applied: Some(problem), .. }))) => (kinds, Vec::new(), problem),
             Ok((kinds, Ok(check))) => (kinds, check.disk.into_iter().map(str::to_owned).collect(), String::new()),
@@ -166,27 +168,29 @@ impl wire::DigestResponse {
     }
 }
 
-/// Returns the number and the hash of the records of each kind.
-fn kinds(state: &State) -> Vec<digest_response::Kind> {
-    let mut kinds: Vec<(&'static str, u64, blake2s_simd::State)> = Vec::new();
-    for row in state.rows() {
-        let name = Row::kind(&row.key);
-        if kinds.last().is_none_or(|(last, ..)| *last != name) {
-            kinds.push((name, 0, blake2s_simd::State::new()));
-        }
-        let Some((_, records, hash)) = kinds.last_mut() else { continue };
-        *records += 1;
-        for part in [row.key, row.value.unwrap_or_default()] {
-            hash.update(&(part.len() as u64).to_be_bytes());
-            hash.update(part.as_ref());
-        }
-    }
-    let kind = |(name, records, hash): (&str, u64, blake2s_simd::State)| digest_response::Kind {
+/// Returns the number and the hash of the records of each kind, and compares the disk with the memory.
+fn hash_and_check(state: &State, checker: &RecordChecker) -> (Vec<digest_response::Kind>, io::Result<RecordCheck>) {
+    // Unless there was another write, the check reads the same records, so they are encoded only once.
+    let mut shared: Option<RecordHasher> = None;
+    let check = checker.audit_visiting(
+        |_| true,
+        |view, key, value| {
+            if view.state_hash() == state.state_hash() {
+                shared.get_or_insert_default().add(key, value);
+            }
+        },
+    );
+    let hasher = shared.filter(|_| check.is_ok()).unwrap_or_else(|| {
+        let mut hasher = RecordHasher::default();
+        state.rows().for_each(|row| hasher.add(&row.key, &row.value.unwrap_or_default()));
+        hasher
+    });
+    let kind = |(name, records, hash): (&str, u64, blake2s_simd::Hash)| digest_response::Kind {
         name: name.into(),
         records,
-        hash: hash.finalize().as_bytes().to_vec(),
+        hash: hash.as_bytes().to_vec(),
     };
-    kinds.into_iter().map(kind).collect()
+    (hasher.finish().kinds.into_iter().map(kind).collect(), check)
 }
 
 /// Summarizes the responses, treating the version held by most of them as correct.

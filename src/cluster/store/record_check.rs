@@ -4,7 +4,7 @@
 use super::disk::{ColumnFamily, Disk, Pair};
 use super::{corruption_record, state_machine};
 use crate::feed::Feed;
-use quorumscale_state::{Row, StateHash};
+use quorumscale_state::{BulkHasher, Row, State};
 use std::cmp::Ordering;
 use std::collections::BTreeSet;
 use std::io;
@@ -56,13 +56,22 @@ impl RecordChecker {
 
     /// Compares all records, and blocks the thread. Calls `on_record` with the size of each record.
     /// That function may sleep to limit the speed, and stops the check by returning `false`.
-    pub fn audit(&self, mut on_record: impl FnMut(usize) -> bool) -> io::Result<RecordCheck> {
+    pub fn audit(&self, on_record: impl FnMut(usize) -> bool) -> io::Result<RecordCheck> {
+        self.audit_visiting(on_record, |_, _, _| {})
+    }
+
+    /// Like [`Self::audit`], and also calls `visit` with the checked view and the key and value of each of its records.
+    pub fn audit_visiting(
+        &self,
+        mut on_record: impl FnMut(usize) -> bool,
+        mut visit: impl FnMut(&State, &[u8], &[u8]),
+    ) -> io::Result<RecordCheck> {
         let disk = self.disk()?;
         let (frozen, view, index) =
             self.exclusively(|| (disk.freeze(), self.feed.view(), *self.feed.applied().borrow()));
         let mut stored = frozen.scan(ColumnFamily::State);
         let mut memory = view.rows();
-        let mut state_hash = StateHash::default();
+        let mut hasher = BulkHasher::default();
         let mut audit = RecordCheck::default();
         let (mut left, mut right) = (stored.next().transpose()?, memory.next());
         while left.is_some() || right.is_some() {
@@ -79,7 +88,8 @@ impl RecordChecker {
             if let Some(row) = right.take_if(|_| order.is_ge()) {
                 let value = row.value.unwrap_or_default();
                 bytes += row.key.len() + value.len();
-                state_hash.add(&row.key, &value);
+                hasher.add(&row.key, &value);
+                visit(&view, &row.key, &value);
                 if order.is_gt() {
                     audit.disk.insert(Row::kind(&row.key));
                 }
@@ -89,7 +99,7 @@ impl RecordChecker {
                 return Err(stopping());
             }
         }
-        audit.memory = state_hash.differences(view.state_hash());
+        audit.memory = hasher.finish().differences(view.state_hash());
         audit.applied = state_machine::check_applied(&frozen, index, view.state_hash())?;
         Ok(audit)
     }

@@ -164,7 +164,7 @@ pub use service::{
 pub use settings::drift::{FileSetting, FileSettings};
 pub use settings::{Allocation, CoreChange, Settings, SettingsEdit, StoredValue};
 pub use ssh_check::{SshApproval, SshCheck, SshVerdict};
-pub use state_hash::{KindHash, StateHash};
+pub use state_hash::{BulkHasher, KindHash, StateHash};
 pub use tailnets::TailnetId;
 pub use user::User;
 pub use user::access::{GracePeriod, RefreshToken, UserAccess};

@@ -104,7 +104,7 @@ impl KindHash {
 
 /// Computes the [`StateHash`] of many records. BLAKE2s is several times faster on a batch of inputs, with SIMD.
 #[derive(Default)]
-pub(crate) struct BulkHasher {
+pub struct BulkHasher {
     hash: StateHash,
     inputs: Vec<u8>,
     /// The table number of each waiting record, and its position in `inputs`.
