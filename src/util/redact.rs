@@ -115,6 +115,10 @@ fn is_url_safe(c: char) -> bool {
 }
 
 fn after_each<'t>(text: Cow<'t, str>, marker: &str, edit: impl Fn(&str) -> String) -> Cow<'t, str> {
+    // Most texts are short and have no marker. For them, `contains` is much faster than `split_once`.
+    if !text.contains(marker) {
+        return text;
+    }
     let Some((first, rest)) = text.split_once(marker) else { return text };
     rest.split(marker).fold(first.to_owned(), |done, part| done + marker + &edit(part)).into()
 }

@@ -29,7 +29,9 @@ impl Batch {
         }
         let (mut through, mut entries) = (progress.position, 0);
         for record in view.pending_log_entries().take(MAX_ENTRIES) {
-            append(&mut text, &config.destination, record.time, LogEvent::with_details(view, record), LogEntry::new);
+            LogEvent::append(view, record, &mut text, |event, text| {
+                append(text, &config.destination, record.time, event, LogEntry::new);
+            });
             (through, entries) = (record.id, entries + 1);
             if text.len() >= MAX_SIZE {
                 break;

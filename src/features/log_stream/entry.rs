@@ -108,11 +108,11 @@ pub struct FieldChange {
 }
 
 impl FieldChange {
-    /// Returns the changes of an entry.
-    pub fn list(view: &State, id: u64) -> Vec<Self> {
+    /// Converts the changes of an entry.
+    pub fn list(changes: Vec<AuditChange>) -> Vec<Self> {
         let convert =
             |AuditChange { target, field, before, after }| Self { target: target.to_string(), field, before, after };
-        view.audit_changes(id).into_iter().map(convert).collect()
+        changes.into_iter().map(convert).collect()
     }
 }
 
@@ -123,23 +123,34 @@ impl LogEntry {
 }
 
 impl LogEvent {
-    /// Converts a stored entry. The details are omitted if they would make a batch too large for a collector.
-    pub fn with_details(view: &State, record: &AuditRecord) -> Self {
-        let mut event = Self::within_size(view, record);
-        if event.target.r#type == "TAILNET" {
-            event.target.id = view.tailnet_id().to_string();
+    /// Converts a stored entry, and lets `encode` append it to `text`. If that would make a batch too large for a
+    /// collector, replaces the result with that for an event without the details.
+    pub fn append(view: &State, record: &AuditRecord, text: &mut Vec<u8>, encode: impl Fn(Self, &mut Vec<u8>)) {
+        const MAX_SIZE: usize = 256 << 10;
+        let start = text.len();
+        encode(Self::with_details(view, record).in_tailnet(view), text);
+        if text.len() - start > MAX_SIZE {
+            text.truncate(start);
+            encode(Self::without_details(view, record).in_tailnet(view), text);
         }
+    }
+
+    fn in_tailnet(mut self, view: &State) -> Self {
+        if self.target.r#type == "TAILNET" {
+            self.target.id = view.tailnet_id().to_string();
+        }
+        self
+    }
+
+    fn with_details(view: &State, record: &AuditRecord) -> Self {
+        let facts = view.audit_facts(record.id);
+        let mut event = Self::of(&view.audit_entry(record), facts.as_ref());
+        event.quorumscale.changes = FieldChange::list(facts.map(|facts| facts.changes).unwrap_or_default());
         event
     }
 
-    fn within_size(view: &State, record: &AuditRecord) -> Self {
-        const MAX_SIZE: usize = 256 << 10;
+    fn without_details(view: &State, record: &AuditRecord) -> Self {
         let facts = view.audit_facts(record.id);
-        let mut event = Self::of(&view.audit_entry(record), facts.as_ref());
-        event.quorumscale.changes = FieldChange::list(view, record.id);
-        if serde_json::to_vec(&event).is_ok_and(|json| json.len() <= MAX_SIZE) {
-            return event;
-        }
         let mut entry = view.audit_entry(record).into_owned();
         for (text, stored) in [(&mut entry.subject, &record.subject), (&mut entry.detail, &record.detail)] {
             if text.len() > stored.len() {

@@ -110,8 +110,8 @@ impl AuditEntry {
                 Expiry::At(time) => time.to_string(),
             }),
             values: facts.values.map(|values| values.0.into_iter().map(|(name, value)| (name, value.into())).collect()),
-            changes: FieldChange::list(view, record.id),
             names: facts.changes.iter().flat_map(mentioned).filter_map(|target| with_name(view, &target)).collect(),
+            changes: FieldChange::list(facts.changes),
         }
     }
 }

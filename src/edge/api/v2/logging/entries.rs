@@ -9,6 +9,7 @@ use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use quorumscale_log_stream::entry::{LogEntry, LogEvent};
 use quorumscale_state::AuditRecord;
+use quorumscale_util::json_writer;
 use schemars::JsonSchema;
 use serde::Serialize;
 use std::iter::{from_fn, once};
@@ -51,17 +52,25 @@ impl IntoResponse for StreamedLog {
         let tailnet = view.base_domain().to_owned();
         let empty = ConfigurationLog { version: FORMAT_VERSION, tailnet, logs: Vec::new() };
         let start = serde_json::to_vec(&empty).map(|json| json[..json.len() - END.len()].to_vec());
-        let (mut records, mut separator) = (records.into_iter().peekable(), "");
+        let (mut records, mut is_first) = (records.into_iter().peekable(), true);
         let chunks = from_fn(move || {
             records.peek()?;
-            let entries = records
-                .by_ref()
-                .take(CHUNK)
-                .map(|record| LogEntry::new(record.time, LogEvent::with_details(&view, &record)));
-            Some(entries.filter(|entry| filter.matches(&entry.event)).try_fold(Vec::new(), |mut chunk, entry| {
-                chunk.extend(std::mem::replace(&mut separator, ",").as_bytes());
-                serde_json::to_writer(&mut chunk, &entry).map(|()| chunk)
-            }))
+            let mut chunk = Vec::new();
+            for record in records.by_ref().take(CHUNK) {
+                LogEvent::append(&view, &record, &mut chunk, |event, chunk| {
+                    if filter.matches(&event) {
+                        let json = json_writer::to_vec(&LogEntry::new(record.time, event));
+                        chunk.push(b',');
+                        chunk.extend_from_slice(&json.expect("entries should serialize to JSON"));
+                    }
+                });
+            }
+            // No comma precedes the first entry.
+            if is_first && !chunk.is_empty() {
+                chunk.remove(0);
+                is_first = false;
+            }
+            Some(Ok(chunk))
         });
         let body = Body::from_stream(tokio_stream::iter(once(start).chain(chunks).chain(once(Ok(END.to_vec())))));
         ([(header::CONTENT_TYPE, "application/json")], body).into_response()
