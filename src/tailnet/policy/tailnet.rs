@@ -72,13 +72,18 @@ pub(super) fn is_subject(state: &State, node: &Node) -> bool {
 impl Tailnet {
     /// Extracts the users, authorized nodes and services from a state.
     pub fn of(state: &State, policy: &Policy) -> Self {
+        Self::with_devices(state, &|node| Device::of(state, node, policy))
+    }
+
+    /// Like [`Tailnet::of`], without posture attributes, because each of a policy's tests specifies its own.
+    pub fn for_tests(state: &State, policy: &Policy) -> Self {
+        Self::with_devices(state, &|node| Device::without_attributes(state, node, policy))
+    }
+
+    fn with_devices(state: &State, device: &dyn Fn(&Node) -> Device) -> Self {
         Self {
             users: state.users().map(|user| PolicyUser::of(state, user)).collect(),
-            devices: state
-                .nodes()
-                .filter(|node| is_subject(state, node))
-                .map(|node| Device::of(state, node, policy))
-                .collect(),
+            devices: state.nodes().filter(|node| is_subject(state, node)).map(|node| device(node)).collect(),
             services: state.services().map(|service| PolicyService::of(state, service)).collect(),
         }
     }
@@ -169,15 +174,19 @@ impl PolicyUser {
 impl Device {
     /// Extracts the properties of a node that the policy needs.
     pub fn of(state: &State, node: &Node, policy: &Policy) -> Self {
+        let mut device = Self::without_attributes(state, node, policy);
+        if policy.uses_postures() {
+            device.posture_attrs = MachineAttributes::of(state, node, policy);
+        }
+        device
+    }
+
+    fn without_attributes(state: &State, node: &Node, policy: &Policy) -> Self {
         let (exits, routes): (Vec<_>, Vec<_>) =
             state.effective_routes(node).into_iter().partition(|route| route.prefix_len() == 0);
         let routes = Routes::from_iter(routes);
         let (ips, connector) = (node.addresses().collect(), policy.is_connector(node));
-        let posture_attrs = if policy.uses_postures() {
-            MachineAttributes::of(state, node, policy)
-        } else {
-            MachineAttributes::default()
-        };
+        let posture_attrs = MachineAttributes::default();
         let (exit, expired) =
             (!exits.is_empty(), matches!(node.owner, Owner::Tags(_)) && (node.expired || state.is_locked_out(node.id)));
         Self { id: node.id, owner: node.owner.clone(), ips, routes, exit, connector, expired, posture_attrs }

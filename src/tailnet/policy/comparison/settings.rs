@@ -30,13 +30,24 @@ pub(super) struct Changes<'c> {
     state: &'c State,
     endpoints: &'c Endpoints,
     budget: &'c Budget,
+    /// The routers, in groups whose terms are the same for every other node.
+    routers: Vec<Vec<NodeId>>,
+    /// The results of [`Self::routes_may_differ`].
+    checked_viewers: BTreeMap<NodeId, bool>,
     /// Positions in [`Endpoints::devices`], by whether the setting is gained and by the setting.
     pub found: BTreeMap<(bool, String), BitSet>,
 }
 
 impl<'c> Changes<'c> {
     pub fn new(views: &'c [PolicyView; 2], state: &'c State, endpoints: &'c Endpoints, budget: &'c Budget) -> Self {
-        Self { views, state, endpoints, budget, found: BTreeMap::new() }
+        let mut groups = BTreeMap::<_, Vec<NodeId>>::new();
+        for &router in &views[0].classes.routers {
+            let key =
+                views.each_ref().map(|view| view.classes.classified(router).map(|it| (it.class, it.device.connector)));
+            groups.entry(key).or_default().push(router);
+        }
+        let routers = groups.into_values().collect();
+        Self { views, state, endpoints, budget, routers, checked_viewers: BTreeMap::new(), found: BTreeMap::new() }
     }
 
     /// Finds the changes. Keeps those found so far if the budget runs out. Most changes to the allowed traffic also
@@ -89,14 +100,19 @@ impl<'c> Changes<'c> {
     }
 
     /// Returns false if a node has the same terms at every router, which avoids listing thousands of routes for it.
-    fn routes_may_differ(&self, viewer: NodeId) -> Result<bool, OverBudget> {
-        let [old, new] = self.views;
-        for router in &old.classes.routers {
+    fn routes_may_differ(&mut self, viewer: NodeId) -> Result<bool, OverBudget> {
+        if let Some(known) = self.checked_viewers.get(&viewer) {
+            return Ok(*known);
+        }
+        let ([old, new], mut differs) = (self.views, false);
+        for router in self.routers.iter().filter_map(|group| group.iter().find(|router| **router != viewer)) {
             if terms(old, viewer, *router, self.budget)? != terms(new, viewer, *router, self.budget)? {
-                return Ok(true);
+                differs = true;
+                break;
             }
         }
-        Ok(false)
+        self.checked_viewers.insert(viewer, differs);
+        Ok(differs)
     }
 
     /// Returns groups of nodes with the same settings, and an example of each. A router is never its own peer, so it
@@ -330,4 +346,33 @@ fn own_access(view: &PolicyView, node: NodeId, budget: &Budget) -> Result<Settin
         }
     }
     Ok(all)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::reference::seeded::Seeded;
+    use crate::tailnet::Tailnet;
+    use std::sync::Arc;
+
+    #[test]
+    fn groups_of_routers_match_a_scan_of_all_routers() {
+        for seed in 0..30 {
+            let random = &mut Seeded(seed);
+            let state = random.state();
+            let views = [(); 2].map(|()| {
+                let policy = Policy::parse(&random.policy().to_string()).expect("a valid policy");
+                let tailnet = Tailnet::of(&state, &policy);
+                PolicyView::new(Arc::new(policy), tailnet)
+            });
+            let ([old, new], budget) = (&views, &Budget::of(&state));
+            let endpoints = Endpoints::of(&old.classes, &new.classes, budget).unwrap();
+            let mut changes = Changes::new(&views, &state, &endpoints, budget);
+            for &viewer in endpoints.devices.iter().chain(&endpoints.devices) {
+                let differs = |id: &NodeId| terms(old, viewer, *id, budget) != terms(new, viewer, *id, budget);
+                let expected = old.classes.routers.iter().any(differs);
+                assert_eq!(changes.routes_may_differ(viewer), Ok(expected), "seed {seed}");
+            }
+        }
+    }
 }
