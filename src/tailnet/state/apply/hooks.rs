@@ -29,6 +29,7 @@ impl Features {
         confirmation::reconcile(txn, cause.command);
         people::reconcile(txn, cause.command, done);
         people::issuance::reconcile(txn, cause.command)?;
+        people::after_issuance(txn, cause.command)?;
         crate::user::access::check_last_admin(txn)?;
         policy_names::follow::reconcile(txn);
         trash::capture(txn, cause);

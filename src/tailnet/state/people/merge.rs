@@ -142,6 +142,7 @@ pub(super) fn combine(txn: &mut Transaction, source: &User, target: &User, login
         person.requests.extend(moved.requests.into_iter().filter(|request| request.end().is_some()));
         person.end = person.end.into_iter().chain(moved.end).min();
         person.admin_until = person.admin_until.max(moved.admin_until);
+        person.role_before_removal = person.role_before_removal.max(moved.role_before_removal);
         person.former_record = person.former_record.take().or(moved.former_record);
         person.keeps_name |= keeps_name;
         person.roles = person.roles.or(moved.roles);

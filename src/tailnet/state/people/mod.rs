@@ -38,6 +38,7 @@ pub mod throttle;
 pub(crate) mod unknown_creators;
 
 mod merge;
+mod provider_change;
 
 pub use guests::is_guest;
 
@@ -81,6 +82,9 @@ pub struct Person {
     /// `oidc.roles` no longer grants the user the admin role, and the leader has not lowered it yet.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_demotion_pending: bool,
+    /// The role that the user lost with their identity provider, until a provider decides their role again.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub role_before_removal: Option<Role>,
     /// The user can only open applications.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_guest: bool,
@@ -257,6 +261,14 @@ pub(crate) fn reconcile(txn: &mut Transaction, command: Option<&Command>, done: 
             Err(_) => forget_user(txn, id),
         }
     }
+}
+
+/// Follows the changes that [`issuance::reconcile`] has completed.
+pub(crate) fn after_issuance(txn: &mut Transaction, command: Option<&Command>) -> Result<(), Refused> {
+    if txn.has_current_rules() {
+        provider_change::reconcile(txn, command)?;
+    }
+    Ok(())
 }
 
 fn follow_user(txn: &mut Transaction, user: &User) {

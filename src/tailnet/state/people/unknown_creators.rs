@@ -61,7 +61,8 @@ fn admins_in_audit_log(state: &State) -> BTreeSet<UserId> {
 /// Gives notice when an admin leaves, and keeps them from using that time to get their rights back.
 pub(super) fn follow_user(txn: &mut Transaction, id: UserId) -> Result<(), Refused> {
     let (old, new) = suspension::rights(txn, id);
-    if old == Some(Role::Admin) && new < old {
+    // An admin whose provider was removed is already a member when they leave.
+    if new < old {
         after_leaving(txn, id);
     } else if new > old {
         let caller = Issuance::by_caller(txn).0;

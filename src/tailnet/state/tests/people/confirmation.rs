@@ -226,3 +226,43 @@ fn only_new_users_of_a_public_provider_need_approval() {
     assert_eq!(admission::of(&world.state, stranger), Err(admission::Exclusion::AwaitingApproval));
     assert_eq!(admission::of(&world.state, id), Ok(Role::Admin));
 }
+
+#[test]
+fn credentials_follow_the_role_that_the_next_provider_grants() {
+    for role in [Role::Admin, Role::Auditor, Role::Member] {
+        for is_moved in [true, false] {
+            let mut world = World::new();
+            report(&mut world, &[MAIN]);
+            let id = carol(&mut world);
+            let key = api_key(&mut world, None, "carol@example.com");
+            let client = oauth_client(&mut world, key);
+            report(&mut world, &[PARTNER]);
+            set_role(&mut world, id, Role::Member);
+            if is_moved {
+                let change = moving::ProviderMove { from: MAIN.into(), to: PARTNER.into(), same_subjects: true };
+                edit(&mut world, PeopleEdit::MoveProvider(change)).unwrap();
+            } else {
+                report(&mut world, &[MAIN]);
+            }
+            let working = |world: &World| [works(world, key), client_works(world, &client)];
+            assert_eq!(working(&world), [true; 2], "{role:?} {is_moved}");
+            set_role(&mut world, id, role);
+            assert_eq!(working(&world), [role == Role::Admin; 2], "{role:?} {is_moved}");
+        }
+    }
+}
+
+#[test]
+fn admin_who_leaves_after_their_provider_starts_the_notice_for_unknown_creators() {
+    let mut world = World::with_format(settings(), PREVIOUS_FORMAT);
+    api_key(&mut world, None, "");
+    let id = carol(&mut world);
+    world.format = COMMAND_FORMAT;
+    world.tick();
+    report(&mut world, &[MAIN]);
+    report(&mut world, &[PARTNER]);
+    set_role(&mut world, id, Role::Member);
+    assert!(suspension::orphans(&world.state).is_empty());
+    offboard(&mut world, id, &[]).unwrap();
+    assert_eq!(suspension::orphans(&world.state).len(), 1);
+}
