@@ -267,6 +267,7 @@ pub(crate) fn reconcile(txn: &mut Transaction, command: Option<&Command>, done: 
 pub(crate) fn after_issuance(txn: &mut Transaction, command: Option<&Command>) -> Result<(), Refused> {
     if txn.has_current_rules() {
         provider_change::reconcile(txn, command)?;
+        notice::schedule(txn);
     }
     Ok(())
 }

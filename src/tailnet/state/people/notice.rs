@@ -7,7 +7,7 @@ use super::assets::AssetId;
 use super::issuance::{self, Issuance};
 use super::{operators, suspension};
 use crate::apply::Transaction;
-use crate::table::Handover;
+use crate::table::{Handover, Issuances};
 use crate::{Refused, State, Time};
 use serde::{Deserialize, Serialize};
 
@@ -34,6 +34,16 @@ pub(super) fn give(txn: &mut Transaction, row: &str, doubt: Doubt) {
     issuance::edit_row(txn, row, |issuance| _ = issuance.notice.get_or_insert(Notice { doubt, end: Some(end) }));
     if suspension::handover_end(txn).is_none() {
         txn.put::<Handover>((), end);
+    }
+}
+
+/// Sets the timer for the notices that a command has copied from another tailnet.
+pub(super) fn schedule(txn: &mut Transaction) {
+    let next = txn.written_keys::<Issuances>().filter_map(|row| txn.tables.issuances.get(&row)?.notice?.end).min();
+    if let Some(next) = next
+        && suspension::handover_end(txn).is_none_or(|end| next < end)
+    {
+        txn.put::<Handover>((), next);
     }
 }
 

@@ -5,7 +5,7 @@
 
 use super::assets::{self, Asset, AssetId};
 use super::issuance::{self, Issuance};
-use super::notice::{self, Doubt};
+use super::notice::{self, Doubt, Notice};
 use super::{chain, suspension};
 use crate::apply::Transaction;
 use crate::credential::console;
@@ -20,23 +20,30 @@ use std::collections::BTreeSet;
 pub(crate) struct Operators {
     people: BTreeSet<UserId>,
     issuers: Vec<String>,
+    /// Set if the credential only works until a deadline, which its descendants must not outlast.
+    notice: Option<Notice>,
 }
 
 impl Operators {
     pub(super) fn add_to(&self, issuance: &mut Issuance) {
         issuance.operators.extend(&self.people);
         issuance.operator_issuers.extend(self.issuers.iter().cloned());
+        issuance.notice = issuance.notice.or(self.notice);
     }
 }
 
 pub(crate) fn behind(root: &State, credential: Option<&Credential>) -> Operators {
     let (issuance, _) = Issuance::by_credential(root, credential.filter(|_| root.has_current_rules()));
-    Operators { people: issuance.people, issuers: issuance.issuers }
+    let has_leaver = issuance.excused.iter().any(|user| issuance.role_allowed_by(root, *user) != Some(Role::Admin));
+    let ends = [issuance.notice.and_then(|it| it.end), suspension::handover_end(root).filter(|_| has_leaver)];
+    let notice = ends.into_iter().flatten().min().map(|end| Notice { doubt: Doubt::UnknownOperator, end: Some(end) });
+    Operators { people: issuance.people, issuers: issuance.issuers, notice }
 }
 
 /// Records the operators who were shown the secret of a new tailnet's OAuth client.
 pub(crate) fn record(txn: &mut Transaction, client: &str, operators: &Operators) {
     issuance::edit(txn, &AssetId::client(client), |issuance| operators.add_to(issuance));
+    notice::schedule(txn);
 }
 
 /// Forgets the operators in an export, because their IDs mean other users and keys in another cluster. Nothing
@@ -70,7 +77,7 @@ pub(crate) fn recover(root: &mut Transaction) {
             let creator = actor.strip_prefix("cluster operator ").and_then(|it| chain::inherited_from(&default, it));
             let Some(creator) = creator.filter(|_| suspension::is_adoptable(txn, &id)) else { continue };
             let has_left = creator.notice.is_some() || !creator.people.iter().all(is_operator);
-            let operators = Operators { people: creator.people, issuers: creator.issuers };
+            let operators = Operators { people: creator.people, issuers: creator.issuers, notice: None };
             for row in chain::rows(txn, &id) {
                 issuance::edit_row(txn, &row, |issuance| operators.add_to(issuance));
                 if has_left {
@@ -94,6 +101,7 @@ pub(crate) fn keep_suspensions(txn: &mut Transaction, replaced: &State) -> Outco
             {
                 issuance.former_operators.clone_from(&current.former_operators);
                 issuance.is_exposed |= current.is_exposed;
+                issuance.notice = current.notice.or(issuance.notice);
             }
             // The credential was deleted or adopted since, so nothing has tracked the operators of its former secret.
             _ => issuance.is_exposed = true,
@@ -103,6 +111,7 @@ pub(crate) fn keep_suspensions(txn: &mut Transaction, replaced: &State) -> Outco
             has_changed = true;
         }
     }
+    notice::schedule(txn);
     if has_changed { end_blocked(txn) } else { Ok(Done::Nothing) }
 }
 
@@ -125,6 +134,21 @@ fn tailnets_with(root: &State, matches: impl Fn(&Issuance) -> bool) -> impl Iter
 pub(super) fn after_revocation(root: &mut Transaction, revoked: &BTreeSet<String>, spared: &BTreeSet<String>) {
     let matches = |it: &Issuance| !it.operator_issuers.is_disjoint(revoked) && it.operator_issuers.is_disjoint(spared);
     edit_where(root, &matches, &|issuance| issuance.is_exposed = true);
+}
+
+/// Gives notice to the credentials that were created with those in `rows`.
+pub(super) fn give_notice(root: &mut Transaction, rows: &BTreeSet<String>) {
+    let notice = Notice { doubt: Doubt::UnknownOperator, end: Some(root.now() + suspension::HANDOVER) };
+    let matches = |it: &Issuance| it.notice.is_none() && !it.operator_issuers.is_disjoint(rows);
+    edit_where(root, &matches, &|issuance| issuance.notice = Some(notice));
+}
+
+/// Undoes [`give_notice`].
+pub(super) fn end_notice(root: &mut Transaction, rows: &BTreeSet<String>) {
+    let matches = |it: &Issuance| {
+        it.notice.is_some_and(|notice| notice.doubt == Doubt::UnknownOperator) && !it.operator_issuers.is_disjoint(rows)
+    };
+    edit_where(root, &matches, &|issuance| issuance.notice = None);
 }
 
 pub(super) fn follow_user(root: &mut Transaction, user: UserId) {
@@ -169,6 +193,7 @@ fn edit_where(root: &mut Transaction, matches: &dyn Fn(&Issuance) -> bool, chang
                 change(&mut issuance);
                 txn.put::<Issuances>(row.clone(), issuance);
             }
+            notice::schedule(txn);
             end_blocked(txn)
         });
     }

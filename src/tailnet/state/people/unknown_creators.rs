@@ -5,7 +5,7 @@
 
 use super::issuance::{self, Issuance};
 use super::notice::{self, Doubt};
-use super::{assets, chain, directory, suspension};
+use super::{assets, chain, directory, operators, suspension};
 use crate::apply::Transaction;
 use crate::{Actor, AuditTarget, Refused, Role, State, UserConflict, UserId};
 use std::collections::BTreeSet;
@@ -77,17 +77,25 @@ pub(super) fn follow_user(txn: &mut Transaction, id: UserId) -> Result<(), Refus
 }
 
 pub(super) fn after_leaving(txn: &mut Transaction, admin: UserId) {
-    for (row, _) in txn.tables.issuances.clone().iter().filter(|(_, it)| it.possible_creators.contains(&admin)) {
+    let rows = rows_where(txn, &|creators| creators.contains(&admin));
+    for row in &rows {
         notice::give(txn, row, Doubt::UnknownCreator);
     }
+    operators::give_notice(txn, &rows);
 }
 
 fn after_return(txn: &mut Transaction, admin: UserId) {
-    for (row, stored) in txn.tables.issuances.clone().iter().filter(|(_, it)| it.possible_creators.contains(&admin)) {
-        if stored.possible_creators.iter().all(|id| is_admin(txn, *id)) {
-            issuance::edit_row(txn, row, |it| it.notice = it.notice.filter(|it| it.doubt != Doubt::UnknownCreator));
-        }
+    let rows = rows_where(txn, &|creators| creators.contains(&admin) && creators.iter().all(|id| is_admin(txn, *id)));
+    for row in &rows {
+        issuance::edit_row(txn, row, |it| it.notice = it.notice.filter(|it| it.doubt != Doubt::UnknownCreator));
     }
+    operators::end_notice(txn, &rows);
+}
+
+/// Returns the rows of the credentials whose possible creators match.
+fn rows_where(state: &State, matches: &dyn Fn(&BTreeSet<UserId>) -> bool) -> BTreeSet<String> {
+    let found = state.tables.issuances.iter().filter(|(_, it)| matches(&it.possible_creators));
+    found.map(|(row, _)| row.clone()).collect()
 }
 
 fn is_admin(state: &State, id: UserId) -> bool {

@@ -188,6 +188,44 @@ fn upgrade_finds_the_operators_behind_hosted_credentials() {
     }
 }
 
+fn create_hosted_key(world: &mut World, operator: Credential) {
+    write(world, ACME, Envelope { caller: Caller::operator(Some(operator)), ..new_key("hosted").into() }).unwrap();
+}
+
+#[test]
+fn hosted_credential_shares_the_notice_of_the_key_that_created_it() {
+    for (has_left_before, returns) in [(false, false), (true, false), (false, true), (true, true)] {
+        let mut world = with_admin_bob(PREVIOUS_FORMAT);
+        let key = api_key(&mut world, None, "");
+        upgrade(&mut world);
+        host(&mut world);
+        write(&mut world, TailnetId::DEFAULT, disable(BOB, has_left_before)).unwrap();
+        create_hosted_key(&mut world, Credential::ApiKey(key, Role::Admin));
+        write(&mut world, TailnetId::DEFAULT, disable(BOB, true)).unwrap();
+        assert!(hosted_key_works(&world) && deadlines(acme(&world)).len() == 1, "{has_left_before}");
+        write(&mut world, TailnetId::DEFAULT, disable(BOB, !returns)).unwrap();
+        store_rows(&mut world);
+        advance(&mut world, NOTICE + HOUR);
+        assert_eq!(hosted_key_works(&world), returns, "{has_left_before}");
+    }
+}
+
+#[test]
+fn hosted_credential_ends_with_the_handover_of_the_client_that_created_it() {
+    let mut world = with_admin_bob(PREVIOUS_FORMAT);
+    let key = api_key(&mut world, None, "bob");
+    let client = oauth_client(&mut world, key);
+    world.ok(disable(BOB, true));
+    upgrade(&mut world);
+    host(&mut world);
+    let operator = token(&world, &client).unwrap();
+    create_hosted_key(&mut world, operator);
+    store_rows(&mut world);
+    assert!(hosted_key_works(&world));
+    advance(&mut world, NOTICE + HOUR);
+    assert!(!hosted_key_works(&world));
+}
+
 #[test]
 fn operators_credential_needs_adoption_in_another_cluster() {
     let (mut old, mut young) = (with_admin_bob(COMMAND_FORMAT), World::new());
