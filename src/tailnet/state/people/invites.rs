@@ -195,7 +195,7 @@ pub(super) fn revoke_from(txn: &mut Transaction, inviter: UserId) {
     revoke_where(txn, |_, invite| invite.inviter == Some(inviter));
 }
 
-fn revoke_where(txn: &mut Transaction, matches: impl Fn(&State, &Invite) -> bool) {
+pub(super) fn revoke_where(txn: &mut Transaction, matches: impl Fn(&State, &Invite) -> bool) {
     for (id, invite) in txn.tables.user_invites.clone().iter() {
         if matches(txn, invite) {
             txn.delete::<UserInvites>(id);

@@ -37,6 +37,7 @@ pub mod suspension;
 pub mod throttle;
 pub(crate) mod unknown_creators;
 
+mod mail_server;
 mod merge;
 mod provider_change;
 
@@ -268,6 +269,7 @@ pub(crate) fn after_issuance(txn: &mut Transaction, command: Option<&Command>) -
     if txn.has_current_rules() {
         provider_change::reconcile(txn, command)?;
         notice::schedule(txn);
+        mail_server::reconcile(txn);
     }
     Ok(())
 }

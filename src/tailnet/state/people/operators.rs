@@ -6,7 +6,7 @@
 use super::assets::{self, Asset, AssetId};
 use super::issuance::{self, Issuance};
 use super::notice::{self, Doubt, Notice};
-use super::{chain, suspension};
+use super::{chain, mail_server, suspension};
 use crate::apply::Transaction;
 use crate::credential::console;
 use crate::table::Issuances;
@@ -208,6 +208,7 @@ pub(super) fn end_blocked(txn: &mut Transaction) -> Outcome {
             _ => {}
         }
     }
+    mail_server::reconcile(txn);
     console::end_invalid(txn);
     Ok(Done::Nothing)
 }

@@ -9,6 +9,7 @@ mod identities;
 mod invited;
 mod last_admin;
 mod leaving;
+mod mail_server;
 mod provisioning;
 mod secrets;
 mod signing_in;

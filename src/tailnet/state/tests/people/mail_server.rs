@@ -1,0 +1,43 @@
+//! Tests what happens to the mail server when the admin who configured it leaves.
+
+use super::*;
+use quorumscale_state::people::assets::AssetId;
+
+/// Returns a world in which the admin Bob has stored a setting with API key 1.
+fn with_bobs_setting(key: &str) -> World {
+    let mut world = World::new();
+    set_role(&mut world, BOB, Role::Admin);
+    let caller = through(Some(api_key(&mut world, None, "bob")));
+    let setting = store_setting(&world, key, "value");
+    world.run_as(caller, setting).unwrap();
+    world
+}
+
+fn is_suspended(state: &State) -> bool {
+    suspension::is_suspended(state, &AssetId::MailServer)
+}
+
+#[test]
+fn suspension_revokes_the_links_that_were_emailed_before_it() {
+    let endings: [fn(&mut World); 4] = [
+        |world| _ = world.ok(Command::SetUserDisabled { user: BOB, disabled: true }),
+        |world| set_role(world, BOB, Role::Member),
+        |world| _ = world.ok(Command::ExpireApiKey { id: ApiKeyId(1) }),
+        |world| _ = offboard(world, BOB, &[]).unwrap(),
+    ];
+    let email = |world: &mut World, name: &str| {
+        invite(world, None, name).unwrap();
+        edit(world, PeopleEdit::Invite(InviteEdit::Email(name.into()))).unwrap();
+    };
+    for (number, end) in endings.into_iter().enumerate() {
+        let mut world = with_bobs_setting("smtp.host");
+        email(&mut world, "sent");
+        invite(&mut world, None, "printed").unwrap();
+        end(&mut world);
+        assert!(is_suspended(&world.state), "ending {number}");
+        email(&mut world, "queued");
+        set_role(&mut world, ALICE, Role::Admin);
+        let open = ["sent", "printed", "queued"].map(|id| invites::get(&world.state, id, world.now).is_ok());
+        assert_eq!(open, [false, true, true], "ending {number}");
+    }
+}
