@@ -119,3 +119,9 @@ fn every_setting_has_a_label_and_a_link_to_the_manual() {
         assert!(exists, "{} links to {link}, which is not in the manual", setting.key);
     }
 }
+
+#[test]
+fn every_smtp_setting_counts_as_configuring_the_mail_server() {
+    let declared: BTreeSet<_> = Setting::all().map(|it| it.key).filter(|key| key.starts_with("smtp.")).collect();
+    assert_eq!(declared, BTreeSet::from(quorumscale_state::setting_names::MAIL));
+}

@@ -2,8 +2,22 @@
 
 /// The settings that decide who receives the backups.
 pub const BACKUP_BUCKET: [&str; 2] = ["cluster.backup.s3.url", "cluster.backup.s3.endpoint"];
-/// The settings that decide who can read the email, which has the links of invitations.
+/// The settings that name the mail server and its account.
 pub const MAIL_SERVER: [&str; 2] = ["smtp.username", "smtp.host"];
+/// The settings that can redirect email, including invitation links. Bounces go to the sender, and
+/// some services select the account by the password alone.
+pub const MAIL: [&str; 10] = [
+    "smtp.host",
+    "smtp.port",
+    "smtp.security",
+    "smtp.username",
+    "smtp.password",
+    "smtp.from",
+    "smtp.oauth.token_url",
+    "smtp.oauth.client_id",
+    "smtp.oauth.client_secret",
+    "smtp.oauth.scope",
+];
 pub const DEVICES_APPROVAL: &str = "devices.approval";
 pub const DNS_BASE_DOMAIN: &str = "dns.base_domain";
 pub const DNS_EXTRA_RECORDS: &str = "dns.extra_records";

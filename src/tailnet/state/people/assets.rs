@@ -60,8 +60,12 @@ pub enum AssetId {
     MailServer,
 }
 
-/// The destinations that settings name, with the keys of those settings.
-pub(super) const SETTING_DESTINATIONS: [(AssetId, [&str; 2]); 2] =
+/// The destinations in the settings, each with the keys that can redirect its data.
+pub(super) const SETTING_DESTINATIONS: [(AssetId, &[&str]); 2] =
+    [(AssetId::BackupBucket, &setting_names::BACKUP_BUCKET), (AssetId::MailServer, &setting_names::MAIL)];
+
+/// The same destinations, with the keys that name them. None of those is a secret.
+pub(super) const DESTINATION_NAMES: [(AssetId, [&str; 2]); 2] =
     [(AssetId::BackupBucket, setting_names::BACKUP_BUCKET), (AssetId::MailServer, setting_names::MAIL_SERVER)];
 
 /// Returns a user's nodes and valid credentials, and everything that was created with those credentials.
@@ -129,9 +133,10 @@ fn select_by_id(state: &State, user: Option<&User>, matches: &dyn Fn(&AssetId) -
     if let Some(stream) = state.log_stream() {
         add(AssetId::LogStream, &stream.config.destination.to_string(), &[]);
     }
-    for (id, keys) in SETTING_DESTINATIONS {
+    for (id, keys) in DESTINATION_NAMES {
         let values: Vec<_> = keys.iter().filter_map(|key| state.setting_text(key)).collect();
-        add(id, &values.join(" at "), &[]);
+        let name = if values.is_empty() { "the configuration file's".to_owned() } else { values.join(" at ") };
+        add(id, &name, &[]);
     }
     all
 }

@@ -107,7 +107,7 @@ pub(super) fn creations(state: &State) -> Vec<(AssetId, Arc<AuditRecord>)> {
 fn configured_by(record: &AuditRecord) -> Vec<AssetId> {
     let is_set =
         |keys: &[&str; 2]| record.action == "settings.set" && record.subject.split(", ").any(|key| keys.contains(&key));
-    assets::SETTING_DESTINATIONS.into_iter().filter(|(_, keys)| is_set(keys)).map(|(id, _)| id).collect()
+    assets::DESTINATION_NAMES.into_iter().filter(|(_, keys)| is_set(keys)).map(|(id, _)| id).collect()
 }
 
 fn created_by(state: &State, record: &AuditRecord) -> Option<AssetId> {

@@ -41,3 +41,14 @@ fn suspension_revokes_the_links_that_were_emailed_before_it() {
         assert_eq!(open, [false, true, true], "ending {number}");
     }
 }
+
+#[test]
+fn every_mail_setting_makes_the_server_depend_on_its_editor() {
+    for key in quorumscale_state::setting_names::MAIL {
+        let mut world = with_bobs_setting(key);
+        world.ok(Command::SetUserDisabled { user: BOB, disabled: true });
+        assert!(is_suspended(&world.state), "{key}");
+        adopt(&mut world, "mail-server:smtp").unwrap();
+        assert!(!is_suspended(&world.state), "{key}");
+    }
+}
