@@ -91,7 +91,12 @@ pub(crate) fn recover(root: &mut Transaction) {
 
 /// Keeps an export from undoing the suspension of operators' credentials.
 pub(crate) fn keep_suspensions(txn: &mut Transaction, replaced: &State) -> Outcome {
-    let mut has_changed = false;
+    // The mail settings are those of the replaced tailnet, not of the export.
+    let mail = issuance::of(replaced, &AssetId::MailServer);
+    let mut has_changed = mail != issuance::of(txn, &AssetId::MailServer);
+    if has_changed {
+        issuance::store(txn, &AssetId::MailServer, mail.cloned().unwrap_or_default());
+    }
     let is_operators = |it: &Issuance| !it.operators.is_empty() || !it.operator_issuers.is_empty();
     for (row, stored) in txn.tables.issuances.clone().iter().filter(|(_, it)| is_operators(it)) {
         let mut issuance = Issuance::clone(stored);

@@ -52,3 +52,28 @@ fn every_mail_setting_makes_the_server_depend_on_its_editor() {
         assert!(!is_suspended(&world.state), "{key}");
     }
 }
+
+#[test]
+fn older_export_keeps_a_former_operators_mail_server_suspended() {
+    use crate::lifecycle::{ACME, acme, host, write};
+    use quorumscale_state::tailnets::{PackedTailnet, TailnetEdit};
+    for has_left_before in [true, false] {
+        let mut world = World::new();
+        set_role(&mut world, BOB, Role::Admin);
+        let own = Credential::ApiKey(api_key(&mut world, None, "bob"), Role::Admin);
+        host(&mut world);
+        let content = PackedTailnet::of(acme(&world));
+        let mut setting = store_setting(&world, "smtp.host", "mail.example.org");
+        if let Command::EditSettings { edit } = &mut setting {
+            edit.version = acme(&world).settings_version();
+        }
+        write(&mut world, ACME, Envelope { caller: Caller::operator(Some(own)), ..setting.into() }).unwrap();
+        let import = TailnetEdit::Import { content, sealed_key: String::new(), name: None, replace: true };
+        let mut steps = [Command::Tailnet(import), Command::SetUserDisabled { user: BOB, disabled: true }];
+        steps.rotate_left(usize::from(has_left_before));
+        for step in steps {
+            write(&mut world, TailnetId::DEFAULT, step).unwrap();
+        }
+        assert!(is_suspended(acme(&world)), "{has_left_before}");
+    }
+}
