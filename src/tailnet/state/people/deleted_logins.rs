@@ -3,7 +3,7 @@
 //!
 //! Only hashes are stored, because purging a user removes their profile.
 
-use super::directory;
+use super::{directory, provider_id};
 use crate::apply::Transaction;
 use crate::table::{DeletedLogins, Users};
 use crate::{SecretHash, State, User, UserId};
@@ -14,10 +14,10 @@ pub(super) fn include(state: &State, provider_id: &str, addresses: &[String]) ->
     keys.any(|key| state.tables.deleted_logins.get(&key).is_some())
 }
 
-/// Records a deleted user's identity and addresses, and removes the record once they belong to a user again.
+/// Records a deleted user's identity and addresses, and removes the record once they belong to an admitted user.
 pub(super) fn follow_user(txn: &mut Transaction, id: UserId) {
     match (txn.record_before::<Users>(&id), txn.user(id).cloned()) {
-        (_, Some(user)) if !txn.tables.deleted_logins.is_empty() => {
+        (_, Some(user)) if !user.suspended && !txn.tables.deleted_logins.is_empty() => {
             keys_of(&user, &|_| true).iter().for_each(|key| txn.delete::<DeletedLogins>(key));
         }
         (Some(user), None) if txn.has_current_rules() && !txn.merged.contains(&id) => record(txn, &user),

@@ -214,3 +214,18 @@ fn notices_stay_in_order_until_their_recipient_leaves() {
     offboard(&mut world, carol.id, &[]).unwrap();
     assert!(!notice("a").is_current(&world.state, world.state.clock()));
 }
+
+fn purge_carol(world: &mut World) {
+    let id = log_in(world, "1", "carol", "carol@example.com").id;
+    world.ok(Command::DeleteUser { id });
+    world.edit(Command::Trash(quorumscale_state::trash::TrashEdit::Empty)).unwrap();
+}
+
+#[test]
+fn each_new_account_of_a_purged_user_needs_approval() {
+    let mut world = World::new();
+    purge_carol(&mut world);
+    for (subject, name) in [("2", "second"), ("3", "third")] {
+        assert!(log_in(&mut world, subject, name, "carol@example.com").is_disabled(), "{name}");
+    }
+}
