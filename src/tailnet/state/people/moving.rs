@@ -1,6 +1,6 @@
 //! Moves the users of one identity provider to another, or to the same provider under a new URL.
 
-use super::{all, directory, edit_person, find, identity, merge, person, provider_id};
+use super::{all, deleted_logins, directory, edit_person, find, identity, merge, person, provider_id};
 use crate::apply::{Edited, Transaction};
 use crate::table::{Directories, DirectoryUsers, RefreshTokens, Table};
 use crate::{Done, Refused, State, User, UserConflict, UserId, confirmation, trash};
@@ -100,6 +100,9 @@ impl ProviderMove {
             confirmation::follow_move(txn, id);
         }
         self.deleted(txn).into_iter().for_each(|(key, moved)| directory::deleted::replace(txn, key, moved));
+        if self.same_subjects {
+            deleted_logins::follow_move(txn, &self.from, &self.to);
+        }
         for (domain, old) in txn.tables.directories.clone().iter() {
             if provider_id::is_same_issuer(&old.issuer, &self.from) {
                 txn.put::<Directories>(

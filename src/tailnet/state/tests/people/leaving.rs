@@ -229,3 +229,16 @@ fn each_new_account_of_a_purged_user_needs_approval() {
         assert!(log_in(&mut world, subject, name, "carol@example.com").is_disabled(), "{name}");
     }
 }
+
+#[test]
+fn purged_user_needs_approval_under_the_providers_new_url() {
+    for same_subjects in [true, false] {
+        let mut world = World::new();
+        log_in(&mut world, "2", "dan", "dan@example.com");
+        purge_carol(&mut world);
+        let change = moving::ProviderMove { from: MAIN.into(), to: PARTNER.into(), same_subjects };
+        edit(&mut world, PeopleEdit::MoveProvider(change)).unwrap();
+        let user = log_in_as(&mut world, Caller::default(), format!("{PARTNER}/1"), "carol", None);
+        assert_eq!(user.is_disabled(), same_subjects);
+    }
+}
