@@ -45,6 +45,9 @@ pub(super) async fn start(
             let lenient = |rules| quorumscale_config::Oidc { when_unavailable: WhenUnavailable::Serve, ..rules };
             let lenient: Vec<_> = rules.iter().cloned().map(lenient).collect();
             let previous = sender.borrow().clone();
+            if let Some(previous) = &previous {
+                previous.retire();
+            }
             let next = launch(&lenient, &environment, guard.as_ref(), previous.as_deref(), &running).await;
             let note = |error| format!("logins are unavailable: {error}. Fix the problem and restart the replica");
             cluster.report(Concern::IdentityProviders, next.as_ref().err().map(note));

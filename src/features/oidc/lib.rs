@@ -76,6 +76,7 @@ use quorumscale_util::sensitive::Sensitive;
 use quorumscale_util::supervisor::spawn_until;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
@@ -136,6 +137,7 @@ pub struct Oidc {
     /// Rate-limits callbacks per client address.
     callback_limiter: FailureLimiter,
     provider_requests: Semaphore,
+    is_retired: AtomicBool,
 }
 
 /// Returns the client secret. When reading a file, strips the byte order mark and trailing newline that editors add.
@@ -247,6 +249,7 @@ impl Oidc {
                 u32::try_from(environment.limits.pending_logins_per_address).unwrap_or(u32::MAX),
             ),
             provider_requests: Semaphore::new(MAX_PROVIDER_REQUESTS),
+            is_retired: AtomicBool::new(false),
             providers,
             environment,
         });
@@ -271,6 +274,15 @@ impl Oidc {
             stopped.run_until_cancelled(reporter.report_refresh_health()).await;
         });
         oidc
+    }
+
+    /// Makes the logins that are waiting for a provider fail, because their settings have been replaced.
+    pub fn retire(&self) {
+        self.is_retired.store(true, Ordering::Relaxed);
+    }
+
+    fn is_retired(&self) -> bool {
+        self.is_retired.load(Ordering::Relaxed)
     }
 
     /// Returns true if users must choose between providers.

@@ -273,6 +273,10 @@ impl Oidc {
             return Err(LoginError::Used);
         }
         let (claims, refresh_token) = self.claims(idp, &attempt, &sealed_state, code, params.ip).await?;
+        // The former settings may admit a user, or grant a role, that the new ones don't.
+        if self.is_retired() {
+            return Err(LoginError::Gone);
+        }
         let access = self.check_access(idp, &claims, params.ip).await?;
         let user = self.admit(idp, &claims, params.ip).await?;
         if claims.has_unlisted_groups {

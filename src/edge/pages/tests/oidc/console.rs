@@ -76,6 +76,25 @@ async fn sign_in_is_single_use_and_browser_bound() {
 }
 
 #[tokio::test]
+async fn sign_in_gets_no_role_from_replaced_settings() {
+    let world = World::new().await;
+    let mut browser = Browser::default();
+    let redirect = browser.get(world.site(1), "/console/login").await;
+    let query = world.fake.login(redirect.location(), world.fake.person("admin"));
+    let held = world.fake.hold_responses().await;
+    let change = async {
+        while world.fake.redeemed() == 0 {
+            tokio::time::sleep(Duration::from_millis(5)).await;
+        }
+        world.oidc.retire();
+        drop(held);
+    };
+    let (page, ()) = tokio::join!(browser.callback(world.site(1), &query), change);
+    assert!(page.text.contains("has expired"), "{}", page.text);
+    assert!(world.user("admin").is_none() && session(&world, &browser).is_none());
+}
+
+#[tokio::test]
 async fn code_is_not_redeemed_without_quorum() {
     let world = World::new().await;
     let mut browser = Browser::default();
