@@ -519,11 +519,16 @@ fn replace(issuance: &Issuance, from: UserId, to: UserId) -> Issuance {
 }
 
 pub(super) fn transfer(txn: &mut Transaction, id: &AssetId, from: UserId, to: UserId) {
-    if let Some(mut issuance) = of(txn, id).map(|issuance| replace(issuance, from, to)) {
-        // A transfer doesn't make a leaver forget a secret, so it stays suspended until an admin adopts it.
-        if txn.has_current_rules() && txn.offboarded == Some(from) && id.has_secret() {
-            issuance.people.insert(from);
-        }
+    let mut issuance = of(txn, id).map(|issuance| replace(issuance, from, to));
+    // A transfer doesn't make a leaver forget a secret, so it stays suspended until an admin adopts it.
+    if txn.has_current_rules() && txn.offboarded == Some(from) && id.has_secret() {
+        // A key that the admin socket created for the leaver has no issuance yet.
+        let issuance = issuance.get_or_insert_default();
+        issuance.people.insert(from);
+        // The key now acts for the recipient, so a leaver who returns as a member must not be able to use it.
+        issuance.demoted.insert(from);
+    }
+    if let Some(issuance) = issuance {
         store(txn, id, issuance);
     }
 }

@@ -113,6 +113,26 @@ fn transferred_secret_waits_for_a_new_one() {
 }
 
 #[test]
+fn transferred_personal_key_waits_for_a_new_secret_whoever_created_it() {
+    for creator in [None, Some("alice"), Some("bob")] {
+        let mut world = World::with_format(settings(), COMMAND_FORMAT);
+        let issuer = creator.map(|name| api_key(&mut world, None, name));
+        request(&mut world, through(issuer), crate::access::key("own", Owner::User(BOB), false, None)).unwrap();
+        let is_usable =
+            |world: &World| world.state.check_auth_key_owner(world.state.pre_auth_key(AuthKeyId(1)).unwrap()).is_ok();
+        assert!(is_usable(&world), "{creator:?}");
+
+        let transfer = Some((ALICE, ["auth-key:1".to_owned()].into()));
+        edit(&mut world, PeopleEdit::Offboard(Offboarding { user: BOB, transfer, revoke: [].into() })).unwrap();
+        assert!(!is_usable(&world), "{creator:?}");
+        world.ok(Command::SetUserDisabled { user: BOB, disabled: false });
+        assert!(!is_usable(&world), "{creator:?}: Bob could add nodes as Alice");
+        adopt(&mut world, "auth-key:1").unwrap();
+        assert!(is_usable(&world), "{creator:?}");
+    }
+}
+
+#[test]
 fn reset_revokes_the_persons_keys_but_not_the_new_link() {
     let (mut world, _) = with_bobs_secrets(COMMAND_FORMAT);
     let other = api_key(&mut world, None, "alice");
