@@ -114,3 +114,19 @@ async fn revoked_invitation_can_be_sent_again() {
     let open = cluster.cli(1, "users invites");
     assert!(open.contains("bob@") && !open.contains("carol@"), "{open}");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn offboarding_shows_the_steps_that_remain() {
+    let cluster = Cluster::start(1).await;
+    let alice = cluster.create_user(1, "alice");
+    cluster.key_of_new_user("bob");
+    let browser = signed_in(&cluster, 1, "admin").await;
+    open_page(&browser, "#/users").await;
+    browser.choose("Actions for bob", "Offboard").await;
+    browser.shows("could read 1 item", PAGE_TIMEOUT).await;
+    browser.run("document.querySelector('dialog input[value=Transfer]').click()").await;
+    browser.fill("#field-to", &alice).await;
+    browser.press("Offboard user").await;
+    browser.shows("auth-key:1 is suspended until it has a new secret", PAGE_TIMEOUT).await;
+    browser.press("Done").await;
+}

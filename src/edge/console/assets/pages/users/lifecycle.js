@@ -1,7 +1,9 @@
 // The dialogs that merge users and end their access.
 
 import { get, request } from "../../core/api.js";
+import { button } from "../../ui/buttons.js";
 import { copyable } from "../../ui/copy.js";
+import { dialog } from "../../ui/dialog.js";
 import { h } from "../../ui/dom.js";
 import { editForm, form } from "../../ui/form.js";
 import { count } from "../../ui/format.js";
@@ -17,6 +19,7 @@ const KINDS = {
   node: "Machine",
   "auth-key": "Auth key",
   "api-key": "API key",
+  "app-token": "Token for",
   webhook: "Webhook",
   "scim-token": "SCIM token for",
   invitation: "Invitation for",
@@ -70,7 +73,7 @@ export async function offboardUser(user) {
     })),
     {
       ...(await otherUser(user, "Transfer to")),
-      hint: `${user.name} may know the secrets, so transferred keys are suspended until you adopt them on the Keys page.`,
+      hint: `${user.name} may know the secrets, so transferred keys are suspended until you adopt them on the Keys page. Invitations, application tokens and the shares of their own machines are revoked in any case.`,
       when: (values) => chosen(assets, values, "Transfer").length > 0,
     },
   ];
@@ -83,14 +86,28 @@ export async function offboardUser(user) {
     lockKeys.length > 0 &&
       callout("warn", "First run this on a signing machine", copyable(`tailscale lock remove ${lockKeys.join(" ")}`)),
   ];
+  /** @type {string[]} */
+  let report = [];
   /** @param {Record<string, string>} values */
   const submit = async (values) => {
     const transfer = chosen(assets, values, "Transfer");
     const revoke = chosen([...taggedNodes, ...withoutCreator], values, "Revoke");
-    await request("POST", `/user/${user.id}/offboard`, { transfer, to: values.to, revoke });
-    notify(`Offboarded ${user.name}.`);
+    const { results } = await request("POST", `/user/${user.id}/offboard`, { transfer, to: values.to, revoke });
+    // Each item has one result. Further ones are steps that remain, or effects that the form didn't show.
+    const items = assets.length + taggedNodes.length + chosen(withoutCreator, values, "Revoke").length;
+    if (results.length > items) report = results;
+    else notify(`Offboarded ${user.name}.`);
   };
   await form(`Offboard ${user.name}?`, fields, "Offboard user", submit, { description, danger: true });
+  if (!report.length) return;
+  await dialog(`Offboarded ${user.name}`, (close) => [
+    h(
+      "ul",
+      { class: "wrap" },
+      report.map((result) => h("li", {}, result)),
+    ),
+    h("div", { class: "actions" }, button("Done", close, { class: "main" })),
+  ]);
 }
 
 /** @param {User} user */
