@@ -2,6 +2,7 @@
 
 use super::{PAGE_TIMEOUT, capture, open_page, signed_in, submit};
 use crate::support::{Chromium, Cluster, Fleet, Up};
+use serde_json::json;
 
 /// Creates the users `guest0000`, `guest0001` and so on with the browser's session.
 pub async fn create_users(browser: &Chromium, count: usize) {
@@ -129,4 +130,32 @@ async fn offboarding_shows_the_steps_that_remain() {
     browser.press("Offboard user").await;
     browser.shows("auth-key:1 is suspended until it has a new secret", PAGE_TIMEOUT).await;
     browser.press("Done").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn person_page_lists_the_rules_for_their_machines_addresses() {
+    let cluster = Cluster::start(1).await;
+    let fleet = Fleet::start(&[]);
+    fleet.up("laptop", Up::at(cluster.url(1)).key(&cluster.key_of_new_user("zoe"))).await.running().await;
+    let nodes = cluster.json(1, &["nodes", "list"]);
+    let address = nodes[0]["ipAddresses"][0].as_str().expect("an address");
+    let subnet = format!("{address}/32");
+    let sources = [(address, 4001), (subnet.as_str(), 4002), ("pc", 4003), ("ipset:pcs", 4004), ("10.9.9.9", 4005)];
+    let grants = sources.map(|(source, port)| json!({"src": [source], "dst": ["10.0.0.1"], "ip": [port.to_string()]}));
+    let policy = json!({"hosts": {"pc": address}, "ipsets": {"ipset:pcs": [address]}, "grants": grants});
+    cluster.set_policy(1, &policy.to_string());
+
+    let browser = signed_in(&cluster, 1, "admin").await;
+    open_page(&browser, "#/users/1").await;
+    for port in 4001..=4004 {
+        browser.shows(&port.to_string(), PAGE_TIMEOUT).await;
+    }
+    assert!(!browser.text().await.contains("10.9.9.9"));
+    open_page(&browser, &format!("#/diagnose?from={address}")).await;
+    let tables = "[...document.querySelectorAll('main table')]";
+    browser.until(&format!("{tables}.some((table) => table.innerText.includes('4003'))"), PAGE_TIMEOUT).await;
+
+    open_page(&browser, "#/users/1").await;
+    cluster.cli(1, "users disable zoe --force");
+    browser.shows("Nothing while the user is disabled", PAGE_TIMEOUT).await;
 }

@@ -11,7 +11,7 @@ import { Draft } from "../policy/draft.js";
 import { isNameOf, policyName } from "../policy/names.js";
 import { loadPickers } from "../policy/pickers.js";
 import { RULES, partsOf, ruleRows } from "../policy/tables.js";
-import { accessSection } from "../users/access.js";
+import { accessSection, matchingSources } from "../users/access.js";
 import { allowedSources, fixes, matchingRules, policyAnswer, splitDestination } from "./access.js";
 import { report } from "./report.js";
 
@@ -46,7 +46,9 @@ export async function answer(app, question, askAgain) {
   const { who, machine } = source;
   if (/^[^:]*@/.test(who)) return matchingRules(who, policy);
   const names = machine ? [machine.givenName, ...machine.tags, "autogroup:tagged"] : [who];
-  return accessSection(app, policy, { name: who, matches: (name) => names.includes(name) });
+  const subject = machine?.ipAddresses[0] ?? who.replace(/^(machine|host):/, "");
+  const sourceLists = isSet(who) ? [] : await matchingSources(subject, policy);
+  return accessSection(app, policy, { name: who, matches: (name) => names.includes(name), sourceLists });
 }
 
 /**

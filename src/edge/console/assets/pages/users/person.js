@@ -19,7 +19,7 @@ import { definedNames } from "../policy/hujson.js";
 import { policyName, searchName } from "../policy/names.js";
 import { loadMeanings } from "../policy/namesakes.js";
 import { nameList } from "../policy/tables.js";
-import { accessSection } from "./access.js";
+import { accessSection, matchingSources } from "./access.js";
 import { appsSection } from "./apps.js";
 import { edits, ownedBy, roleLabel, status } from "./columns.js";
 import { accessHistory } from "./history.js";
@@ -32,8 +32,9 @@ const BACK = { label: "Users", href: "#/users" };
  * @param {import("../../types").App} app
  * @param {string} id
  * @param {PolicyCopy} active
+ * @param {{ inputs: string, lists: string[] | null }} sources The last result of `matchingSources`.
  */
-async function load(app, id, active) {
+async function load(app, id, active, sources) {
   const [summary] = /^\d+$/.test(id) ? (await get(`/user/search?id=${id}`)).users : [];
   if (!summary) return null;
   const [machines, owned, policyVersion, records, means, opened] = await Promise.all([
@@ -44,8 +45,14 @@ async function load(app, id, active) {
     loadMeanings(),
     hasApps() ? get(`/user/${id}/apps`) : null,
   ]);
+  const addresses = machines.machines.map(({ ipAddresses }) => ipAddresses);
+  const inputs = JSON.stringify([policyVersion, summary.access.role, summary.groups, machines.total, addresses]);
+  // The query reads every rule, so it is not repeated on each reload.
+  if (inputs !== sources.inputs || !sources.lists)
+    Object.assign(sources, { inputs, lists: machines.total ? await matchingSources(id) : [] });
   return {
     summary,
+    sourceLists: sources.lists,
     machines,
     credentials: owned?.assets.filter((asset) => !asset.id.startsWith("node:")),
     policyVersion,
@@ -62,16 +69,17 @@ async function load(app, id, active) {
 export async function personPage(app, id) {
   const active = new PolicyCopy();
   const [page, history] = [h("div"), accessHistory(active)];
+  const sources = { inputs: "", lists: null };
   const reload = follow(
     app,
-    () => load(app, id, active),
+    () => load(app, id, active, sources),
     (data) => {
       if (!data)
         return show(
           page,
           pageHeader({ title: "User not found", description: "They may have been deleted or merged.", back: BACK }),
         );
-      const { summary, machines, credentials, records, means, apps } = data;
+      const { summary, machines, credentials, records, means, apps, sourceLists } = data;
       const policy = active.text || STARTER_POLICY;
       const { user, access, groups } = summary;
       const defined = definedNames(policy, "groups");
@@ -109,7 +117,8 @@ export async function personPage(app, id) {
         ),
         apps && appsSection(apps),
         // A guest has no machines, so network rules don't apply.
-        !access.guest && accessSection(app, policy, subject(groups)),
+        !access.guest &&
+          accessSection(app, policy, { ...subject(groups), sourceLists, isDisabled: summary.status === "disabled" }),
         credentials &&
           section(
             { title: "Credentials", description: "What they own, created or could read." },
