@@ -13,6 +13,7 @@ pub(super) mod lookup;
 mod membership;
 mod offline;
 mod pending;
+mod reusable_key;
 mod routes;
 mod show;
 mod summary;

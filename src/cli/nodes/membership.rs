@@ -1,6 +1,7 @@
 //! The commands that admit a node to the tailnet or remove it.
 
 use super::lookup::{NodeResponse, NodeSelector};
+use super::reusable_key;
 use crate::cli::auth::{RegisteredNode, show_registered};
 use crate::cli::context::Context;
 use crate::cli::error::Error;
@@ -57,7 +58,11 @@ pub(super) async fn approve(context: &mut Context<'_>, Approve { selector, revok
         true => format!("has no access until you run \"{} nodes approve -i {}\"", context.invocation(), node.id),
         false => "approved".into(),
     };
-    context.show(format!("Node {} {done}", node.given_name), &node)
+    context.show(format!("Node {} {done}", node.given_name), &node)?;
+    if *revoke {
+        reusable_key::explain_revocation(context, &node);
+    }
+    Ok(())
 }
 
 pub(super) async fn reject(context: &mut Context<'_>, selector: &NodeSelector) -> Result<(), Error> {

@@ -38,6 +38,7 @@ pub(super) struct Indexes {
     pub node_of_machine: OrdSet<(MachineKey, NodeId)>,
     pub node_of_user: OrdSet<(UserId, NodeId)>,
     pub node_of_auth_key: OrdSet<(AuthKeyId, NodeId)>,
+    pub revoked_node_of_auth_key: OrdSet<(AuthKeyId, NodeId)>,
     /// Approved subnet routes and the nodes that advertise them.
     pub router: OrdSet<(IpNet, NodeId)>,
     pub primary_of_node: OrdSet<(NodeId, IpNet)>,
@@ -194,6 +195,8 @@ pub(super) fn nodes(ix: &mut Indexes, &id: &NodeId, old: Option<&Node>, new: Opt
     move_member(&mut ix.node_of_user, old.and_then(user), new.and_then(user));
     let auth_key = |node: &Node| node.auth_key.map(|key| (key, id));
     move_member(&mut ix.node_of_auth_key, old.and_then(auth_key), new.and_then(auth_key));
+    let revoked = |node: &Node| auth_key(node).filter(|_| node.is_revoked());
+    move_member(&mut ix.revoked_node_of_auth_key, old.and_then(revoked), new.and_then(revoked));
     let connector = |node: &Node| node.offers_app_connector().then_some(id);
     move_member(&mut ix.app_connector, old.and_then(connector), new.and_then(connector));
     if old.map(|node| &node.hostinfo.json) != new.map(|node| &node.hostinfo.json) {

@@ -41,13 +41,13 @@ const EVENTS: &[Event] = &[
 struct Tailnet {
     cluster: Cluster,
     witness: Tailscaled,
-    /// The auth keys of Alice, and of Bob, who owns second profiles.
-    keys: [String; 2],
 }
 
 struct Machine<'a> {
     tailnet: &'a Tailnet,
     name: String,
+    /// The auth keys of Alice, and of Bob, who owns second profiles. A revocation affects them, so they are not shared.
+    keys: [String; 2],
     client: Tailscaled,
     is_on: bool,
     up: Option<Process>,
@@ -70,7 +70,7 @@ impl Machine<'_> {
         let node = self.nodes().choose(&mut self.random).map_or("0".into(), |node| text(&node["id"]));
         match event {
             Up => self.start_up(None).await,
-            UpWithKey => self.start_up(Some(&format!("--authkey={}", self.tailnet.keys[0]))).await,
+            UpWithKey => self.start_up(Some(&format!("--authkey={}", self.keys[0]))).await,
             Reauthenticate => self.start_up(Some("--force-reauth")).await,
             Abandon => self.up = None,
             LogOut => self.tailscale("logout"),
@@ -78,7 +78,7 @@ impl Machine<'_> {
                 "login --login-server={} --hostname={} --authkey={} --accept-dns=false --timeout=3s",
                 self.tailnet.cluster.url(1),
                 self.name,
-                self.tailnet.keys[1]
+                self.keys[1]
             )),
             SwitchProfile => {
                 let list = String::from_utf8(self.client.tailscale(&["switch", "--list"]).stdout).unwrap();
@@ -211,19 +211,22 @@ fn is_connected(node: &Value) -> bool {
 async fn run(seeds: Range<u64>) {
     let (cluster, witness) = (Cluster::start(3).await, Tailscaled::start().await);
     witness.join(&cluster.url(2), "witness", &cluster.key_of_new_user("carol"), &[]);
-    let key = |name| cluster.cli(1, &format!("preauthkeys create --reusable --user {}", cluster.create_user(1, name)));
-    let keys = ["alice", "bob"].map(key);
+    let users = ["alice", "bob"].map(|name| cluster.create_user(1, name));
     cluster.set_policy(1, r#"{"tagOwners": {"tag:server": ["alice@"]}}"#);
-    let tailnet = &Tailnet { cluster, witness, keys };
+    let tailnet = &Tailnet { cluster, witness };
     let only = std::env::var("LIFE_CYCLE_SEED").ok().map(|seed| seed.parse::<u64>().expect("the seed is a number"));
     for seed in only.map_or(seeds, |seed| seed..seed + 1) {
         let mut random = StdRng::seed_from_u64(seed);
         let mut events = vec![*[Up, UpWithKey, UpWithKey].choose(&mut random).unwrap()];
         events.extend((0..random.random_range(3..9)).map(|_| *EVENTS.choose(&mut random).unwrap()));
         let (name, client) = (format!("seed-{seed}"), Tailscaled::start().await);
+        let keys = users
+            .each_ref()
+            .map(|user| tailnet.cluster.cli(1, &format!("preauthkeys create --reusable --user {user}")));
         let mut machine = Machine {
             tailnet,
             name,
+            keys,
             client,
             is_on: true,
             up: None,

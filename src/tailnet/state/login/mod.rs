@@ -10,6 +10,7 @@ pub(crate) mod key_login;
 pub(crate) mod register;
 pub(crate) mod replacement;
 pub(crate) mod retry;
+pub(crate) mod revoked;
 pub(crate) mod self_service;
 
 use crate::apply::Transaction;

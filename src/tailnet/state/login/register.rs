@@ -1,6 +1,6 @@
 //! Registers nodes with an auth key or an approved login.
 
-use super::self_service;
+use super::{revoked, self_service};
 use crate::apply::Transaction;
 use crate::credential::{keys, retired_tags};
 use crate::node::{names, posture, session};
@@ -61,8 +61,12 @@ pub(crate) struct RegistrationOptions {
 impl RegistrationOptions {
     /// Returns true if an admin has already approved the node, by registering it or by issuing a pre-approved key.
     pub fn are_approved(&self, state: &State) -> bool {
-        self.registrant == Registrant::Admin
-            || self.auth_key.and_then(|id| state.pre_auth_key(id)).is_some_and(|key| key.preapproved)
+        let key = self.auth_key.and_then(|id| state.pre_auth_key(id));
+        self.registrant == Registrant::Admin || key.is_some_and(|key| key.preapproved) && !self.have_exposed_key(state)
+    }
+
+    fn have_exposed_key(&self, state: &State) -> bool {
+        self.auth_key.is_some_and(|key| revoked::knows_key(state, key))
     }
 
     /// Returns true if these options approve a node that is waiting for approval.
@@ -76,7 +80,7 @@ impl RegistrationOptions {
         if is_revoked(state, machine) {
             return self.registrant != Registrant::Admin;
         }
-        state.requires_approval() && !self.are_approved(state)
+        (state.requires_approval() || self.have_exposed_key(state)) && !self.are_approved(state)
     }
 
     /// Returns true if no admin is involved: the user approved the login, or created the key.
@@ -88,7 +92,7 @@ impl RegistrationOptions {
 
 /// Returns true if an admin has revoked the approval of one of the machine's nodes.
 fn is_revoked(state: &State, machine: &MachineKey) -> bool {
-    state.nodes_of_machine(machine).any(|node| node.awaits_approval && !node.never_approved)
+    state.nodes_of_machine(machine).any(|node| node.is_revoked())
 }
 
 /// The inputs for allocating a new node's addresses.

@@ -175,6 +175,7 @@ pub(crate) fn remove(txn: &mut Transaction, id: NodeId) {
     }
     if let Some(node) = txn.node(id).cloned() {
         former_names::remember(txn, &node);
+        login::revoked::before_deletion(txn, &node);
     }
     former_url::record_use(txn, id, false);
     funnel::forget_node(txn, id);

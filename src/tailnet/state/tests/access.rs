@@ -81,6 +81,53 @@ fn only_an_admin_restores_a_revoked_approval() {
 }
 
 #[test]
+fn revoked_machine_cannot_return_as_a_new_one() {
+    for owner in [ALICE, Owner::Tags(tags(&["tag:server"]))] {
+        for (device_approval, preapproved) in [(false, false), (false, true), (true, true)] {
+            let mut world = World::new();
+            world.ok(Command::ReplicaUp(Replica { device_approval, ..replica(1, 1) }));
+            world.ok(key("fleet", owner.clone(), preapproved, None));
+            world.ok(key("other", owner.clone(), preapproved, None));
+            let waits = |world: &mut World, key: &str, machine: u8| {
+                let id = world.register(key, registration(machine));
+                world.get(id).awaits_approval
+            };
+            let id = world.register("fleet", registration(1));
+            assert!(!waits(&mut world, "fleet", 2));
+
+            world.ok(Command::SetNodeApproval { id, approved: false });
+            let logins = [("fleet", 2), ("fleet", 3), ("fleet", 3), ("other", 4)];
+            assert_eq!(logins.map(|(key, machine)| waits(&mut world, key, machine)), [false, true, true, false]);
+            world.ok(Command::SetNodeApproval { id, approved: true });
+            assert!(!waits(&mut world, "fleet", 5));
+
+            world.ok(Command::SetNodeApproval { id, approved: false });
+            world.ok(Command::DeleteNode { id });
+            for machine in [1, 6] {
+                assert_eq!(world.refused(with_key("fleet", registration(machine))), Refused::AuthKeyExpired);
+            }
+            assert!(!waits(&mut world, "fleet", 2), "a running node should keep its access");
+        }
+    }
+}
+
+#[test]
+fn routine_deletions_keep_the_auth_key() {
+    with_approval(|world| {
+        world.ok(key("preapproved", ALICE, true, None));
+        world.ok(key("plain", ALICE, false, None));
+        let retired = world.register("preapproved", registration(1));
+        let rejected = world.register("plain", registration(2));
+        world.ok(Command::RejectNode { id: rejected });
+        for id in [retired, rejected] {
+            world.ok(Command::DeleteNode { id });
+        }
+        let ids = [world.register("preapproved", registration(3)), world.register("plain", registration(4))];
+        assert_eq!(ids.map(|id| world.get(id).awaits_approval), [false, true]);
+    });
+}
+
+#[test]
 fn preapproved_key_gives_the_first_approval() {
     let waits = with_approval(|world| {
         world.ok(key("plain", ALICE, false, None));

@@ -89,7 +89,10 @@ async function approvePendingRoutes(machine) {
 /** @type {Action} */
 async function revoke(machine) {
   const name = machine.givenName;
-  const text = "The machine stays logged in, but cannot reach other machines until an admin approves it again.";
+  const text = [
+    "The machine stays logged in, but cannot reach other machines until an admin approves it again.",
+    reusableKey(machine) && " Until then, new machines that join with the same auth key need approval.",
+  ];
   if (!(await confirm({ title: `Revoke access for ${name}?`, text, action: "Revoke access" }))) return null;
   await request("POST", `/node/${machine.id}/approve`, { revoke: true });
   return `Revoked access for ${name}.`;
@@ -119,4 +122,12 @@ async function remove(machine) {
   if (location.hash === `#/machines/${machine.id}`) location.hash = "#/machines";
   await notifyDeleted(`${name} was deleted.`, targets);
   return "";
+}
+
+/**
+ * Returns the auth key that a machine joined with, if further machines can still use it.
+ * @param {Machine} machine
+ */
+function reusableKey({ preAuthKey: key }) {
+  return key?.reusable && (key.expiration === null || Date.now() < Date.parse(key.expiration)) ? key : null;
 }
