@@ -1,12 +1,15 @@
 //! The `nodes expire` command.
 
 use super::lookup::{NodeResponse, NodeSelector};
+use super::reusable_key;
 use crate::cli::context::Context;
 use crate::cli::error::Error;
 use crate::cli::go_format;
 use clap::Args;
 use quorumscale_api::route::V1;
 use serde_json::json;
+
+const EXPIRED: &str = "Node expired";
 
 #[derive(Debug, Args)]
 pub(super) struct Expire {
@@ -31,16 +34,20 @@ async fn expire(context: &mut Context<'_>, args: &Expire) -> Result<(), Error> {
     let (body, done) = if args.disable {
         (json!({ "disableExpiry": true }), "Node expiry disabled")
     } else if args.expiry.is_empty() {
-        (json!({}), "Node expired")
+        (json!({}), EXPIRED)
     } else {
         let when =
             go_format::time(&args.expiry).map_err(|error| Error::message(format!("parsing expiry time: {error}")))?;
-        let done = if when > jiff::Timestamp::now() { "Node expiration updated" } else { "Node expired" };
+        let done = if when > jiff::Timestamp::now() { "Node expiration updated" } else { EXPIRED };
         (json!({ "expiry": when.to_string() }), done)
     };
     let response: NodeResponse =
         context.client()?.send("expiring node", V1::expireNode.at([&args.selector.id(context).await?]), &body).await?;
-    context.show(done, &response.node)
+    context.show(done, &response.node)?;
+    if done == EXPIRED {
+        reusable_key::offer_expiry(context, &response.node).await?;
+    }
+    Ok(())
 }
 
 async fn enable_expiry(context: &mut Context<'_>, args: &Expire) -> Result<(), Error> {

@@ -83,7 +83,8 @@ pub(super) async fn delete(context: &mut Context<'_>, Delete { selector, preview
         return context.show("Node not deleted", &json!({ "Result": "Node not deleted" }));
     }
     let _: Value = client.call("deleting node", V1::deleteNode.at([&id])).await?;
-    context.show("Node deleted", &json!({ "Result": "Node deleted" }))
+    context.show("Node deleted", &json!({ "Result": "Node deleted" }))?;
+    reusable_key::offer_expiry(context, &found.node).await
 }
 
 pub(super) async fn stranded(context: &mut Context<'_>) -> Result<(), Error> {

@@ -127,3 +127,25 @@ fn list_fails_if_the_server_ignores_a_filter() {
     let body = json!({"machines": [router()], "total": 1, "appliedFilters": applied});
     assert!(call(line).at(&Fake::new(move |_| (200, body.to_string()))).out.contains("router"));
 }
+
+#[test]
+fn removing_a_node_offers_to_expire_its_reusable_key() {
+    let reusable = json!({"id": "4", "reusable": true});
+    let expired = json!({"id": "4", "reusable": true, "expiration": "2020-01-02T03:04:05Z"});
+    for (line, input, key, expires) in [
+        ("nodes delete -i 3", "y\ny\n", &reusable, true),
+        ("nodes delete -i 3", "y\nn\n", &reusable, false),
+        ("nodes delete -i 3 --force", "y\n", &reusable, false),
+        ("nodes expire -i 3", "y\n", &reusable, true),
+        ("nodes expire -i 3", "", &reusable, false),
+        ("nodes expire -i 3", "y\n", &expired, false),
+        ("nodes expire -i 3", "y\n", &json!({"id": "4"}), false),
+        ("nodes expire -i 3 --disable", "y\n", &reusable, false),
+    ] {
+        let fake = Fake::responding(200, json!({"node": {"id": "3", "preAuthKey": key}}).to_string());
+        assert_eq!(call(line).with_input(input).at(&fake).code, 0, "{line}");
+        let requests = fake.requests().into_iter().filter(|it| it.line == "POST /api/v1/preauthkey/expire");
+        let bodies: Vec<Value> = requests.map(|it| serde_json::from_str(&it.body).unwrap()).collect();
+        assert_eq!(bodies, Vec::from_iter(expires.then(|| json!({"id": "4"}))), "{line} {input:?} {key}");
+    }
+}

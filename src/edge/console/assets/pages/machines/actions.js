@@ -3,6 +3,7 @@
 import { request } from "../../core/api.js";
 import { currentTailnet } from "../../core/tailnet.js";
 import { confirm } from "../../ui/dialog.js";
+import { h } from "../../ui/dom.js";
 import { notify } from "../../ui/toast.js";
 import { createReplacementKey } from "../keys/replacement.js";
 import { approveRoutes } from "./bulk.js";
@@ -102,7 +103,7 @@ async function revoke(machine) {
 async function expire(machine) {
   const name = machine.givenName;
   const text = "The machine is disconnected until it logs in again. It keeps its name and addresses.";
-  if (!(await confirm({ title: `Expire the key of ${name}?`, text, action: "Expire key" }))) return null;
+  if (!(await confirmRemoval(machine, `Expire the key of ${name}?`, text, "Expire key"))) return null;
   await request("POST", `/node/${machine.id}/expire`, {});
   return `${name} was logged out.`;
 }
@@ -114,10 +115,8 @@ async function remove(machine) {
     ? "Connections through this ingress are closed. While Funnel is enabled, its replica creates a new one."
     : "The machine is disconnected immediately.";
   const targets = [`node:${machine.id}`];
-  if (
-    !(await confirm({ title: `Delete ${name}?`, text: [text, await consequences(targets)], action: "Delete machine" }))
-  )
-    return null;
+  const effects = [text, await consequences(targets)];
+  if (!(await confirmRemoval(machine, `Delete ${name}?`, effects, "Delete machine"))) return null;
   await request("DELETE", `/node/${machine.id}`);
   if (location.hash === `#/machines/${machine.id}`) location.hash = "#/machines";
   await notifyDeleted(`${name} was deleted.`, targets);
@@ -130,4 +129,25 @@ async function remove(machine) {
  */
 function reusableKey({ preAuthKey: key }) {
   return key?.reusable && (key.expiration === null || Date.now() < Date.parse(key.expiration)) ? key : null;
+}
+
+/**
+ * Asks for confirmation, and expires the auth key with which a thief could join again. A tagged or ephemeral key stays
+ * unless the user selects it, because new servers depend on it. So does the key of a machine's former owner.
+ * @param {Machine} machine
+ * @param {string} title
+ * @param {Parameters<typeof confirm>[0]["text"]} text
+ * @param {string} action
+ */
+async function confirmRemoval(machine, title, text, action) {
+  const key = reusableKey(machine);
+  if (!key) return confirm({ title, text, action });
+  const box = h("input", {
+    type: "checkbox",
+    checked: key.aclTags.length === 0 && !key.ephemeral && key.user !== null,
+  });
+  const label = ` Also expire auth key ${key.id}, with which this machine could join again. Other machines stay connected.`;
+  if (!(await confirm({ title, text: [text, h("p", {}, h("label", {}, box, label))], action }))) return false;
+  if (box.checked) await request("POST", "/preauthkey/expire", { id: key.id });
+  return true;
 }
