@@ -21,7 +21,7 @@ pub(in crate::cli::users) struct Offboard {
     /// Name or ID of the user who receives those items
     #[arg(long, value_name = "string", value_parser = identifier::parse)]
     to: Option<Identifier>,
-    /// Tagged nodes and credentials without a creator to revoke, such as node:8,api-key:2; the others keep working
+    /// Tagged nodes and credentials without a creator to revoke, such as node:8,api-key:2
     #[arg(long, value_name = "strings", value_delimiter = ',')]
     revoke: Vec<String>,
     /// List the items without changing anything
@@ -71,7 +71,8 @@ impl Offboard {
     }
 
     /// Returns what happens to each item, or `None` if there are no items.
-    fn plan(&self, UserAssets { assets, tagged_nodes, without_creator, lock_keys, .. }: &UserAssets) -> Option<Table> {
+    fn plan(&self, owned: &UserAssets) -> Option<Table> {
+        let UserAssets { assets, tagged_nodes, without_creator, precautions, lock_keys, .. } = owned;
         let mut table = Table::new(&["Item", "Name", "Action"]);
         for UserAsset { id, name } in assets {
             let action = if self.transfer.contains(id) { "transfer" } else { "revoke" };
@@ -81,7 +82,8 @@ impl Offboard {
             [(tagged_nodes, "keep (tagged; see --revoke)"), (without_creator, "keep (no creator; see --revoke)")]
         {
             for UserAsset { id, name } in list {
-                let action = if self.revoke.contains(id) { "revoke" } else { kept };
+                let otherwise = precautions.get(id).map_or(kept, String::as_str);
+                let action = if self.revoke.contains(id) { "revoke" } else { otherwise };
                 table.row([id, name, action].map(Into::into).into());
             }
         }

@@ -14,11 +14,12 @@ use quorumscale_admin::provider_move::{self, MovePlan, MoveRequest};
 use quorumscale_admin::{formats, users};
 use quorumscale_cluster::WriteContext;
 use quorumscale_state::people::assets::Asset;
-use quorumscale_state::people::offboarding::{self, Offboarding};
+use quorumscale_state::people::offboarding::{self, Offboarding, Precaution};
 use quorumscale_state::people::renaming;
 use quorumscale_state::{Time, UserId};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 pub(crate) fn operations() -> Vec<Operation> {
@@ -60,10 +61,13 @@ pub struct UserAssets {
     pub assets: Vec<UserAsset>,
     /// The tagged nodes that the user has added or used to own. They keep working unless they are listed in `revoke`.
     pub tagged_nodes: Vec<UserAsset>,
-    /// For an admin, the credentials that depend on no person, such as those from the admin socket. They keep working
-    /// unless they are listed in `revoke`.
+    /// For an admin, the credentials that depend on no person, such as those from the admin socket. They are revoked
+    /// only if they are listed in `revoke`.
     #[serde(default)]
     pub without_creator: Vec<UserAsset>,
+    /// What happens to those that have a secret and are not revoked, by ID. The caller's own API key gets 14 days.
+    #[serde(default)]
+    pub precautions: BTreeMap<String, String>,
     /// The trusted tailnet lock keys on the user's nodes, which only a signing node can remove.
     pub lock_keys: Vec<String>,
     /// Whether the policy has rules that would stop matching the user after a rename.
@@ -117,10 +121,13 @@ async fn assets(Path(user): Path<String>, ReadState(view): ReadState) -> Result<
     let render = |assets: Vec<Asset>| -> Vec<_> {
         assets.into_iter().map(|Asset { id, name }| UserAsset { id: id.to_string(), name }).collect()
     };
+    let without_creator = offboarding::without_creator(&view, &user);
+    let precaution = |asset: &Asset| Some((asset.id.to_string(), Precaution::of(&asset.id)?.to_string()));
     Ok(Json(UserAssets {
+        precautions: without_creator.iter().filter_map(precaution).collect(),
         assets: render(offboarding::assets(&view, &user)),
         tagged_nodes: render(offboarding::tagged_nodes(&view, user.id)),
-        without_creator: render(offboarding::without_creator(&view, &user)),
+        without_creator: render(without_creator),
         is_named_in_policy: renaming::breaks_policy(&view, &user),
         lock_keys: Vec::from_iter(offboarding::lock_keys(&view, user.id)),
     }))

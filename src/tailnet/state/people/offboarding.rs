@@ -1,5 +1,9 @@
 //! Revokes or transfers everything that a person owns or created.
 
+mod precautions;
+
+pub use precautions::Precaution;
+
 use super::assets::{Asset, AssetId};
 use super::{Person, accounts, assets, creators, directory, edit_person, find, local_user, person, suspension};
 use crate::apply::{Edited, Transaction};
@@ -12,7 +16,8 @@ pub struct Offboarding {
     pub user: UserId,
     /// The new owner, and the IDs of the assets that they receive. All others are revoked.
     pub transfer: Option<(UserId, BTreeSet<String>)>,
-    /// The IDs of the [`tagged_nodes`] and of the credentials [`without_creator`] to revoke. All others keep working.
+    /// The IDs of the [`tagged_nodes`] and of the credentials [`without_creator`] to revoke. The other nodes keep
+    /// working, and the other credentials get their [`Precaution`].
     pub revoke: BTreeSet<String>,
 }
 
@@ -34,11 +39,15 @@ pub fn tagged_nodes(state: &State, user: UserId) -> Vec<Asset> {
 
 /// Returns the credentials that depend on no person, if the user is an admin and so may have created some of them.
 pub fn without_creator(state: &State, user: &User) -> Vec<Asset> {
-    if user.access.role != Role::Admin || !state.has_current_rules() {
+    if !may_be_creator(state, user) {
         return Vec::new();
     }
     let own: BTreeSet<_> = assets::owned(state, user).iter().map(|asset| asset.id.row()).collect();
     assets::without_creator(state).into_iter().filter(|asset| !own.contains(&asset.id.row())).collect()
+}
+
+fn may_be_creator(state: &State, user: &User) -> bool {
+    user.access.role == Role::Admin && state.has_current_rules()
 }
 
 /// Returns the trusted tailnet lock keys on a user's nodes. Only a signing node can remove them.
@@ -68,6 +77,9 @@ impl Offboarding {
         for Asset { id, name } in assets {
             id.revoke(txn)?;
             results.push(format!("Revoked {id} ({name})"));
+        }
+        if may_be_creator(txn, &user) {
+            results.extend(precautions::take(txn, user.id, unowned)?);
         }
         results.extend(tagged.iter().map(|Asset { id, name }| format!("Kept {id} ({name}), which is tagged")));
         results.extend(

@@ -2,6 +2,7 @@
 
 mod app_tokens;
 mod confirmation;
+mod from_socket;
 mod guessing;
 mod guest_limits;
 mod histories;

@@ -45,11 +45,10 @@ fn deadlines(state: &State) -> Vec<Option<Time>> {
 
 #[test]
 fn any_admins_departure_suspends_unattributed_credentials_after_notice() {
-    let endings: [fn(&mut World); 5] = [
+    let endings: [fn(&mut World); 4] = [
         |world| _ = world.ok(disable(BOB, true)),
         |world| _ = world.ok(Command::DeleteUser { id: BOB }),
         |world| set_role(world, BOB, Role::Auditor),
-        |world| _ = offboard(world, BOB, &[]).unwrap(),
         |world| _ = edit(world, PeopleEdit::Merge { from: BOB, into: ALICE }).unwrap(),
     ];
     for (number, end) in endings.into_iter().enumerate() {
@@ -280,5 +279,6 @@ fn offboarding_an_admin_offers_the_credentials_without_a_creator() {
     assert!(listed(&world, ALICE).is_empty());
     assert_refused(offboard(&mut world, BOB, &["api-key:3"]), "api-key:3");
     offboard(&mut world, BOB, &["api-key:1"]).unwrap();
-    assert_eq!(keys.map(|key| works(&world, key)), [false, true, true]);
+    assert_eq!(keys.map(|key| works(&world, key)), [false, false, true]);
+    assert_eq!(listed(&world, BOB), ["api-key:2"], "the other key should only be suspended");
 }

@@ -48,7 +48,7 @@ async function otherUser(user, label) {
 
 /** @param {User} user */
 export async function offboardUser(user) {
-  const { assets, taggedNodes, withoutCreator, lockKeys } = await get(`/user/${user.id}/assets`);
+  const { assets, taggedNodes, withoutCreator, precautions, lockKeys } = await get(`/user/${user.id}/assets`);
   /** @type {(items: Asset[], values: Record<string, string>, choice: string) => string[]} */
   const chosen = (items, values, choice) => items.map(({ id }) => id).filter((id) => values[id] === choice);
   /** @type {import("../../ui/form.js").Fields} */
@@ -69,7 +69,8 @@ export async function offboardUser(user) {
       name: id,
       label: `${assetLabel({ id, name })}, whose creator is not recorded`,
       type: "segmented",
-      options: ["Keep", "Revoke"],
+      options: [precautions[id] ? "Suspend" : "Keep", "Revoke"],
+      hint: precautions[id] && `${user.name} may know its secret. Default: ${precautions[id]}.`,
     })),
     {
       ...(await otherUser(user, "Transfer to")),

@@ -1,0 +1,62 @@
+//! Ends the access that an offboarded admin may have through credentials that depend on no person.
+//!
+//! No running node needs an API key, and its holder could undo the offboarding, so it is suspended at once. New servers
+//! and the directory depend on the other secrets, so they get [`notice`].
+
+use crate::apply::Transaction;
+use crate::credential::console;
+use crate::people::assets::{Asset, AssetId};
+use crate::people::issuance::{self, Issuance};
+use crate::people::notice::{self, Doubt, Notice};
+use crate::people::suspension;
+use crate::{Issuer, Refused, UserId};
+
+/// What offboarding an admin does to a credential without a creator.
+#[derive(Clone, Copy, PartialEq, Eq, strum::Display)]
+pub enum Precaution {
+    #[strum(to_string = "suspend until adopted")]
+    Suspension,
+    #[strum(to_string = "suspend in 14 days unless adopted")]
+    Notice,
+}
+
+impl Precaution {
+    /// Returns `None` if the credential has no secret that gives access.
+    pub fn of(id: &AssetId) -> Option<Self> {
+        match id {
+            AssetId::ApiKey(_) => Some(Self::Suspension),
+            AssetId::AuthKey(_) | AssetId::OauthClient(_) | AssetId::ScimToken(_) => Some(Self::Notice),
+            _ => None,
+        }
+    }
+}
+
+/// Takes the precautions, ends the sessions that came from the admin socket, and describes the results.
+pub(super) fn take(txn: &mut Transaction, admin: UserId, credentials: Vec<Asset>) -> Result<Vec<String>, Refused> {
+    // The caller must be able to adopt the others.
+    let own = Issuance::by_caller(txn).0.issuers;
+    let mut results = Vec::new();
+    for Asset { id, name } in credentials {
+        let Some(precaution) = Precaution::of(&id) else { continue };
+        let row = id.row();
+        notice::give(txn, &row, Doubt::UnknownCreator);
+        issuance::edit_row(txn, &row, |it| {
+            it.possible_creators.insert(admin);
+            if precaution == Precaution::Suspension && !own.contains(&row) {
+                it.notice = Some(Notice { doubt: Doubt::UnknownCreator, end: None });
+            }
+        });
+        let state = if suspension::is_suspended(txn, &id) { "is suspended" } else { "stops within 14 days" };
+        results.push(format!(
+            "{id} ({name}) has no recorded creator, so it {state}: to keep it, run \"quorumscale users adopt {id}\""
+        ));
+    }
+    let from_socket = txn.console_sessions().filter(|it| matches!(it.issuer, Some(Issuer::Socket)));
+    for id in from_socket.map(|it| AssetId::Session(it.id.clone())).collect::<Vec<_>>() {
+        if !own.contains(&id.row()) && issuance::of(txn, &id).is_none_or(|it| it.people.is_empty()) {
+            id.revoke(txn)?;
+        }
+    }
+    console::end_invalid(txn);
+    Ok(results)
+}
