@@ -77,7 +77,8 @@ async fn low_disk_blocks_only_writes() {
     assert!(names(&cluster.json(1, &["users", "list"])).contains("alice"), "reads should still work");
     let status = cluster.run(1, &["cluster", "status"]);
     let text = String::from_utf8_lossy(&status.stdout).into_owned();
-    assert!(!status.status.success() && text.contains("NO WRITES") && text.contains("disk-low"), "{text}");
+    assert!(!status.status.success() && text.contains("LOW DISK") && text.contains("disk-low"), "{text}");
+    cluster.cli(1, "users disable --name alice");
     std::fs::remove_file(ballast).expect("the ballast can be removed");
     let written = || cluster.run(1, &["users", "create", "carol"]).status.success();
     eventually("writes are accepted again", TIMEOUT, written).await;

@@ -76,9 +76,11 @@ fn headline(answer: &ClusterAnswer) -> (String, Color) {
         );
     };
     if status.writes_refused.is_some() {
-        let headline =
-            format!("NO WRITES: leader {leader} is read-only, {healthy_count} of {total} {replicas} healthy");
-        return (headline, Color::Red);
+        let state = match status.revocations_accepted {
+            true => format!("LOW DISK: leader {leader} accepts only essential writes, such as revocations"),
+            false => format!("NO WRITES: leader {leader} is read-only"),
+        };
+        return (format!("{state}, {healthy_count} of {total} {replicas} healthy"), Color::Red);
     }
     let (label, status_color) = match status.unstable {
         _ if answer.joins_fail.is_some() => ("CLIENTS CANNOT JOIN", Color::Red),

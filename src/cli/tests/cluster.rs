@@ -178,6 +178,17 @@ fn status_fails_if_leader_rejects_writes() {
 }
 
 #[test]
+fn status_shows_that_a_low_disk_leaves_room_for_revocations() {
+    let writes_refused = Some("free up disk space".to_owned());
+    let low = ClusterStatus { writes_refused, revocations_accepted: true, ..three(true) };
+    let output = call("cluster status").at(&serving(&low));
+    assert_eq!(output.code, 1);
+    let expected = "LOW DISK: leader 1 accepts only essential writes, such as revocations, 3 of 3 replicas healthy\n\
+                    Next: free up disk space\n";
+    assert!(output.out.starts_with(expected), "{}", output.out);
+}
+
+#[test]
 fn status_does_not_suggest_recovery_during_an_election() {
     let members = vec![member(1, "candidate", true), member(2, "follower", true), member(3, "follower", false)];
     let output = call("cluster status").at(&serving(&status(None, 0, members)));

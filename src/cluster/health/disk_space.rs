@@ -126,12 +126,14 @@ impl DiskSpace {
         gauge!("quorumscale_disk_low").set(if low { 1.0 } else { 0.0 });
         match (was, low) {
             (false, true) => tracing::error!(
-                "only {} of disk space is free, less than cluster.disk_reserve ({}): this replica rejects writes and \
-                 gives up leadership until more space is available",
+                "only {} of disk space is free, less than cluster.disk_reserve ({}): this replica rejects new users, \
+                 nodes and keys, and gives up leadership until more space is available",
                 size(free),
                 size(self.reserve)
             ),
-            (true, false) => tracing::info!("{} of disk space is free: this replica accepts writes again", size(free)),
+            (true, false) => {
+                tracing::info!("{} of disk space is free: this replica accepts all writes again", size(free))
+            }
             _ => {}
         }
     }

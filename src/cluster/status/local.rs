@@ -111,6 +111,7 @@ impl LocalStatus {
             acknowledged: self.node.links().acknowledged.report(metrics.membership_config.nodes().map(|(id, _)| *id)),
             rolled_back: self.health.is_rolled_back(),
             history: self.health.history(),
+            has_room_for_revocations: !self.health.is_disk_full(),
             probes: self.probe_reports.get(self.node.id()).map(|(_, report)| report.into()).unwrap_or_default(),
         }
     }

@@ -36,6 +36,9 @@ pub struct ClusterStatus {
     /// Why writes are rejected even though there is a leader.
     #[serde(default)]
     pub writes_refused: Option<String>,
+    /// Set if `writes_refused` is due to low disk space, and there is still room for revocations and backups.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub revocations_accepted: bool,
     /// The status of scheduled backups, if any responding replica has `cluster.backup` configured.
     #[serde(default)]
     pub backup: Option<BackupStatus>,

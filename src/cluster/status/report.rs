@@ -126,8 +126,12 @@ impl StatusReporter {
         }
         let spare = healthy_voters.checked_sub(voters / 2 + 1).filter(|_| has_quorum);
         let leads = responses.get(&ReplicaId(leader.unwrap_or(0))).and_then(|response| response.as_ref().ok());
+        let (halted, low_disk) = (leads.and_then(halt), leads.and_then(low_disk));
+        let stalled = self.local.notes.get(Concern::WritesStalled);
+        let has_room = leads.is_some_and(|leader| leader.has_room_for_revocations);
         ClusterStatus {
-            writes_refused: leads.and_then(refusal).or_else(|| self.local.notes.get(Concern::WritesStalled)),
+            revocations_accepted: low_disk.is_some() && has_room && halted.is_none() && stalled.is_none(),
+            writes_refused: halted.or(low_disk).or(stalled),
             cluster_id: self.node.feed().cluster_id().unwrap_or_default(),
             answered_by: self.node.id().0,
             leader,
@@ -286,18 +290,19 @@ fn unexplained_holds(state: &State, responses: &ProbeResults) -> Vec<String> {
     warnings
 }
 
-/// Returns why the leader is rejecting writes, if it is.
-fn refusal(leader: &wire::StatusResponse) -> Option<String> {
+/// Returns why the leader is rejecting writes regardless of their urgency, if it is.
+fn halt(leader: &wire::StatusResponse) -> Option<String> {
     // The leader's own text has only one of the two choices.
     if leader.problems.iter().any(|problem| problem.kind == Concern::Diverged.name()) {
         return Some(WRITES_STOPPED.into());
     }
-    let refuses = |kind: &str| matches!(ProblemKind::named(kind), ProblemKind::NoMajority | ProblemKind::DiskLow);
-    leader
-        .problems
-        .iter()
-        .find(|problem| refuses(&problem.kind) || problem.kind == Concern::Stalled.name())
-        .map(|problem| problem.text.clone())
+    let halts = |kind: &str| kind == ProblemKind::NoMajority.name() || kind == Concern::Stalled.name();
+    leader.problems.iter().find(|problem| halts(&problem.kind)).map(|problem| problem.text.clone())
+}
+
+fn low_disk(leader: &wire::StatusResponse) -> Option<String> {
+    let problem = leader.problems.iter().find(|problem| problem.kind == ProblemKind::DiskLow.name())?;
+    Some(problem.text.clone())
 }
 
 /// Returns a warning if the preferred leader cannot be elected.

@@ -130,6 +130,7 @@ impl Cluster {
             members: Vec::new(),
             outside: None,
             writes_refused: None,
+            revocations_accepted: false,
             backup: None,
             client_access: None,
             preferred_leader: None,

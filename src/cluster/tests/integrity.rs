@@ -135,7 +135,7 @@ async fn no_majority_halts_writes_but_not_reads() {
         assert!(replicas.at(id).linearizable().await.unwrap().user_by_name("alice").is_some(), "reads still work");
     }
     let status = replicas.at(1).status().await;
-    assert!(status.writes_refused.is_some() && status.has_quorum, "{status:?}");
+    assert!(status.writes_refused.is_some() && !status.revocations_accepted && status.has_quorum, "{status:?}");
 
     for id in [1, 2, 3] {
         assert!(replicas.replica(id).health.fatal_error().is_none(), "no replica exits without a majority");
@@ -330,6 +330,15 @@ async fn low_disk_leader_steps_down_and_recovers() {
     assert!(reason.contains("5 MiB left") && reason.contains("free up disk space"), "{reason}");
     assert!(replicas.at(leader).linearizable().await.unwrap().user_by_name("bob").is_some(), "reads still work");
     assert!(replicas.at(leader).status().await.writes_refused.is_some());
+
+    for (free, expected) in [(5 << 20, false), (10 << 20, true)] {
+        [1, 2, 3].iter().for_each(|id| inject(*id, free));
+        let matches = |it: &ClusterStatus| it.writes_refused.is_some() && it.revocations_accepted == expected;
+        let status = replicas.status_when(leader, matches).await;
+        assert!(matches(&status), "{status:?}");
+        let written = replicas.at(leader).write(Command::Tick).await;
+        assert_eq!(written.is_ok(), expected, "a tick is as urgent as a revocation: {written:?}");
+    }
 
     [1, 2, 3].iter().for_each(|id| inject(*id, 1 << 30));
     create(replicas.at(leader), "carol").await;

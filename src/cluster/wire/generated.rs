@@ -533,6 +533,9 @@ pub struct StatusResponse {
     /// A JSON-encoded report on the committed log, and on the members whose logs have diverged from it. Empty before 0.6.0.
     #[prost(bytes = "vec", tag = "80")]
     pub history: ::prost::alloc::vec::Vec<u8>,
+    /// Whether the disk has room for revocations, even if it is below the reserve. False before 0.6.0.
+    #[prost(bool, tag = "81")]
+    pub has_room_for_revocations: bool,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Acknowledged {

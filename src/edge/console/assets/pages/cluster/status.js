@@ -57,6 +57,8 @@ export function verdict(status, link) {
       ...unhealthy.map(remedy),
       link,
     );
+  if (status.revocations_accepted)
+    return notice("bad", "The cluster accepts only essential changes, such as revocations", status.writes_refused);
   if (status.writes_refused) return notice("bad", "The cluster refuses changes", status.writes_refused);
   if (status.joins_fail) return notice("bad", "Machines cannot join", sentence(status.joins_fail), link);
   if (status.unstable)
