@@ -16,6 +16,7 @@ use filter::Filter;
 use http::StatusCode;
 use jiff::Timestamp;
 use lookup::{Selector, UserResponse, find_one, role_name};
+use people::orphans::warn_of_suspended;
 use quorumscale_api::people::lifecycle::UserAssets;
 use quorumscale_api::route::V1;
 use quorumscale_api::types::{ApiKey, User, UserRole, UserRoles};
@@ -194,6 +195,7 @@ async fn destroy(context: &mut Context<'_>, Destroy { selector, with_nodes, prev
         }
         _ => error,
     })?;
+    warn_of_suspended(context).await;
     context.show("User destroyed", &response)
 }
 
@@ -238,7 +240,9 @@ async fn disable(
         expiration.is_none_or(|end| end > Timestamp::now())
     };
     let mut listed = Vec::new();
-    for key in super::apikeys::keys(&client).await?.iter().filter(|key| is_labeled(key) && is_valid(key)) {
+    // The user is disabled by now, so a caller who cannot list the keys must not get an error.
+    let keys = super::apikeys::keys(&client).await.unwrap_or_default();
+    for key in keys.iter().filter(|key| is_labeled(key) && is_valid(key)) {
         let (prefix, id) = (&key.prefix, &key.id);
         listed.push(format!("api-key:{id}"));
         text += &format!(
@@ -255,6 +259,7 @@ async fn disable(
             );
         }
     }
+    warn_of_suspended(context).await;
     context.show(text, &response.user)
 }
 
@@ -324,5 +329,6 @@ async fn set_role(context: &mut Context<'_>, selector: &Selector, role: &str) ->
     let user = find_one(context, &client, selector).await?;
     let response: Value =
         client.send("setting the role", V1::setUserRole.at([&user.id]), &json!({ "role": role })).await?;
+    warn_of_suspended(context).await;
     context.show(format!("User {} has the role {}", user.name, role_name(role)), &response)
 }

@@ -69,7 +69,7 @@ fn user_is_found_by_name_or_email() {
     for user in ["bob", "bob@example.com"] {
         let fake = server();
         assert_eq!(call("users destroy --force -i").arg(user).at(&fake), prints("User destroyed\n"));
-        assert_eq!(fake.lines().pop().unwrap(), "DELETE /api/v1/user/7");
+        assert_eq!(fake.lines()[1..], ["DELETE /api/v1/user/7", "GET /api/v1/orphans"]);
         assert_eq!(call("nodes set-owner -i web-1 -u").arg(user).at(&fake).code, 0);
         assert_eq!(fake.requests().pop().unwrap().body, r#"{"user":"7"}"#);
     }

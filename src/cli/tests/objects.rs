@@ -188,6 +188,27 @@ fn users_destroy_asks_for_confirmation() {
     assert_eq!(call("users destroy -i 2 --force -o json").at(&fake), prints("{}\n"));
 }
 
+#[test]
+fn taking_a_users_rights_names_the_suspended_credentials() {
+    let orphans = r#"{"orphans":[
+        {"id":"mail-server:smtp","name":"mail.example.com","reason":"bob has no access","worksUntil":null},
+        {"id":"webhook:1","name":"example.com","reason":"user 9 was deleted","worksUntil":"2030-01-01T00:00:00Z"},
+        {"id":"auth-key:7","name":"ci","reason":"bob has no access","worksUntil":null}]}"#;
+    let fake = Fake::new(move |received| match received.line.as_str() {
+        "GET /api/v1/orphans" => (200, orphans.into()),
+        line if line.starts_with("GET /api/v1/user?") => (200, format!(r#"{{"users":[{BOB}]}}"#)),
+        // The change has succeeded, even if the caller cannot read anything else.
+        line if line.starts_with("GET") => (403, r#"{"detail":"forbidden"}"#.into()),
+        _ => (200, format!(r#"{{"user":{BOB}}}"#)),
+    });
+    let warning = "Warning: these credentials are suspended until an admin adopts them: mail-server:smtp, auth-key:7. \
+                   See \"headscale users orphans\"\n";
+    for line in ["users disable -n bob --force", "users destroy -n bob --force", "users set-role -n bob member"] {
+        let output = call(line).at(&fake);
+        assert_eq!((output.code, output.err.as_str()), (0, warning), "{line}");
+    }
+}
+
 const KEYS: &str = r#"{"preAuthKeys":[
  {"aclTags":[],"createdAt":"2026-11-24T07:48:58Z","ephemeral":false,"expiration":"2026-11-25T07:48:58Z","id":"1","key":"hskey-auth-286c69e91969-***","reusable":true,"used":false,"user":{"name":"alice","id":"1"}},
  {"aclTags":["tag:db","tag:web"],"createdAt":"2026-11-24T07:48:59Z","ephemeral":false,"expiration":"2026-11-24T08:48:59Z","id":"6","key":"hskey-auth-2fd29a0b6c59-***","reusable":false,"used":false,"user":null},

@@ -2,7 +2,7 @@
 
 mod move_provider;
 mod offboard;
-mod orphans;
+pub(super) mod orphans;
 
 use super::lookup::{id_of, only_named};
 use crate::cli::context::Context;
@@ -138,7 +138,9 @@ pub(super) async fn run(context: &mut Context<'_>, command: Command) -> Result<(
             context.require_confirmation(&format!(
                 "Delete the passkeys, password and sessions of {name:?}, revoke their keys, and expire their nodes?"
             ))?;
-            invite(context, json!({"name": format!("#{}", user.id), "reset": true})).await
+            invite(context, json!({"name": format!("#{}", user.id), "reset": true})).await?;
+            orphans::warn_of_suspended(context).await;
+            Ok(())
         }
         Command::Approve { user } => approve(context, &user).await,
         Command::Merge { user, into } => merge(context, &user, &into).await,

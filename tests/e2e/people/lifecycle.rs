@@ -247,8 +247,10 @@ async fn leavers_destinations_receive_nothing_until_they_are_adopted() {
     eventually("the stream catches up", TIMEOUT, || pending() == 0).await;
 
     let (sent, left) = (collector.ids(), jiff::Timestamp::now());
-    cluster.cli(1, "users disable --name bob --force");
+    let disabled = cluster.run(1, &["users", "disable", "--name", "bob", "--force"]);
     let ids = ["backup-destination:s3", "log-stream:audit"];
+    let warning = String::from_utf8_lossy(&disabled.stderr);
+    assert!(disabled.status.success() && ids.iter().all(|id| warning.contains(id)), "{warning}");
     let reported = || {
         let status = cluster.cli(1, "cluster status");
         ids.map(|id| status.contains(&format!("users adopt {id}")))

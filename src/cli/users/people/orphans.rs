@@ -3,13 +3,13 @@
 use crate::cli::context::Context;
 use crate::cli::error::Error;
 use crate::cli::go_format;
-use crate::cli::table::{Cell, Color, Table};
+use crate::cli::table::{Cell, Color, Table, sanitize};
 use quorumscale_api::people::orphans::{Adopted, Orphan, Orphans};
 use quorumscale_api::route::V1;
 use serde_json::json;
 
 pub(super) async fn list(context: &mut Context<'_>) -> Result<(), Error> {
-    let Orphans { orphans } = context.client()?.call("listing credentials", V1::listOrphans).await?;
+    let Orphans { orphans } = fetch(context).await?;
     if orphans.is_empty() {
         return context.show("No credentials need to be adopted.", &orphans);
     }
@@ -24,6 +24,23 @@ pub(super) async fn list(context: &mut Context<'_>) -> Result<(), Error> {
     context.show(table.render(context.terminal.style()), &orphans)?;
     context.eprintln(&format!("To keep one, run \"{} users adopt ID\". Delete the others.", context.invocation()));
     Ok(())
+}
+
+/// Names the suspended credentials after a user has lost rights, because programs or email may have stopped with them.
+/// The change has been made, so a caller who cannot list them gets no error.
+pub(in crate::cli::users) async fn warn_of_suspended(context: &mut Context<'_>) {
+    let Ok(Orphans { orphans }) = fetch(context).await else { return };
+    let ids: Vec<_> = orphans.iter().filter(|it| it.works_until.is_none()).map(|it| sanitize(&it.id)).collect();
+    if !ids.is_empty() {
+        let (ids, program) = (ids.join(", "), context.invocation());
+        context.warn(&format!(
+            "these credentials are suspended until an admin adopts them: {ids}. See \"{program} users orphans\""
+        ));
+    }
+}
+
+async fn fetch(context: &mut Context<'_>) -> Result<Orphans, Error> {
+    context.client()?.call("listing credentials", V1::listOrphans).await
 }
 
 pub(super) async fn adopt(context: &mut Context<'_>, id: &str) -> Result<(), Error> {
