@@ -105,12 +105,13 @@ pub async fn request(
     check(options, &view, &group, duration)?;
     let subject = format!("{} requests {group} for {}", me.user.name, duration::display_prometheus(duration));
     let message = format!("Reason: {reason:?}\n\n{}\n", console_url(options, "/approve"));
-    submit(options, ctx, "requesting access", AccessEdit::Request { user: me.user.id, group, reason, duration })
-        .await?;
+    let edit = AccessEdit::Request { user: me.user.id, group, reason, duration };
+    submit(options, ctx.clone(), "requesting access", edit).await?;
     let is_recent = |earlier: &access::AccessRequest| options.cluster.now() <= earlier.created + EMAIL_INTERVAL;
     if !people::person(&view, me.user.id).requests.iter().any(is_recent) {
         let is_approver = |user: &User| user.access.role == Role::Admin && !user.is_disabled() && user.id != me.user.id;
-        mail::notify(options, view.users().map(AsRef::as_ref).filter(|user| is_approver(user)), &subject, &message);
+        let approvers = view.users().map(AsRef::as_ref).filter(|user| is_approver(user));
+        mail::notify(options, ctx, approvers, &subject, &message);
     }
     Ok(())
 }
@@ -124,18 +125,21 @@ pub async fn approve(
     let view = options.cluster.linearizable().await?;
     let (user, request) = find(&view, id)?;
     check(options, &view, &request.group, request.duration)?;
-    submit(options, ctx, "approving access", AccessEdit::Approve { id: request.id, by: principal.user(&view) }).await?;
-    announce(options, &user, &format!("Your request for {} was approved", request.group));
+    let edit = AccessEdit::Approve { id: request.id, by: principal.user(&view) };
+    submit(options, ctx.clone(), "approving access", edit).await?;
+    announce(options, ctx, &user, &format!("Your request for {} was approved", request.group));
     Ok(())
 }
 
 pub async fn close(options: &Options, principal: &Principal, ctx: WriteContext, id: u64) -> Result<(), OperationError> {
     let view = options.cluster.linearizable().await?;
     let (user, request) = find(&view, id)?;
-    submit(options, ctx, "closing the request", AccessEdit::Close { id: request.id, by: principal.user(&view) })
-        .await?;
-    let verb = if request.status == RequestStatus::Pending { "rejected" } else { "revoked" };
-    announce(options, &user, &format!("Your access to {} was {verb}", request.group));
+    let edit = AccessEdit::Close { id: request.id, by: principal.user(&view) };
+    submit(options, ctx.clone(), "closing the request", edit).await?;
+    // A retry finds the request already closed.
+    let verb =
+        if matches!(request.status, RequestStatus::Pending | RequestStatus::Rejected) { "rejected" } else { "revoked" };
+    announce(options, ctx, &user, &format!("Your access to {} was {verb}", request.group));
     Ok(())
 }
 
@@ -175,6 +179,6 @@ fn find(view: &View, id: u64) -> Result<(User, access::AccessRequest), Operation
     access::request(view, id).map_err(|missing| OperationError::not_found(missing.to_string()))
 }
 
-fn announce(options: &Options, user: &User, subject: &str) {
-    mail::notify(options, [user], subject, &console_url(options, "/account"));
+fn announce(options: &Options, ctx: WriteContext, user: &User, subject: &str) {
+    mail::notify(options, ctx, [user], subject, &console_url(options, "/account"));
 }

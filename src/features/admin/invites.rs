@@ -161,7 +161,7 @@ pub async fn create(
     ctx: WriteContext,
     requests: &[InviteRequest],
 ) -> Result<Vec<UserInvite>, OperationError> {
-    let mut write = SecretWrite::new(options, ctx);
+    let mut write = SecretWrite::new(options, ctx.clone());
     let ids = |write: &SecretWrite| -> Vec<String> {
         (0..requests.len()).map(|n| write.secret(&n.to_string())[..12].into()).collect()
     };
@@ -175,7 +175,7 @@ pub async fn create(
     let mut created = ids(&write).iter().map(|id| with_link(options, &view, id)).collect::<Result<Vec<_>, _>>()?;
     let unsent = created.iter_mut().filter(|invite| invite.email_state.is_none());
     let (messages, unsent): (Vec<_>, Vec<_>) = unsent.filter_map(|it| Some((message(options, it).ok()?, it))).unzip();
-    let deliveries = mail::send(options, messages)
+    let deliveries = mail::send(options, &ctx, messages)
         .await
         .unwrap_or_else(|error| vec![Delivery::Failed(error.to_string()); unsent.len()]);
     for (invite, delivery) in unsent.into_iter().zip(deliveries) {
@@ -184,9 +184,9 @@ pub async fn create(
     Ok(created)
 }
 
-pub async fn email(options: &Options, id: &str) -> Result<(), OperationError> {
+pub async fn email(options: &Options, ctx: &WriteContext, id: &str) -> Result<(), OperationError> {
     let invite = with_link(options, &*options.cluster.linearizable().await?, id)?;
-    mail::send_or_fail(options, vec![message(options, &invite)?]).await
+    mail::send_or_fail(options, ctx, vec![message(options, &invite)?]).await
 }
 
 fn message(options: &Options, invite: &UserInvite) -> Result<Message, OperationError> {

@@ -61,12 +61,13 @@ pub async fn finish(options: &Options, ctx: WriteContext, text: &str) -> Result<
 pub async fn send(
     options: &Options,
     principal: &Principal,
+    ctx: &WriteContext,
     view: &View,
     shares: Vec<&Share>,
 ) -> Result<(), OperationError> {
     let messages =
         shares.into_iter().map(|share| message(options, principal, view, share)).collect::<Result<_, _>>()?;
-    mail::send_or_fail(options, messages).await
+    mail::send_or_fail(options, ctx, messages).await
 }
 
 fn message(options: &Options, principal: &Principal, view: &View, share: &Share) -> Result<Message, OperationError> {

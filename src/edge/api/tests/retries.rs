@@ -70,9 +70,8 @@ async fn retried_funnel_setup_keeps_a_later_revocation() {
     assert_eq!((view.policy_version(), view.policy().unwrap().text.contains("funnel")), (3, false));
 }
 
-#[tokio::test]
-async fn retried_approval_of_an_access_request_sends_no_second_email() {
-    let world = World::new();
+/// Sets up email, and returns the ID of a member's pending access request.
+async fn access_request(world: &World) -> u64 {
     world.ok("POST", "/user", json!({"name": "alice", "email": "alice@example.com"})).await;
     world.set_access(UserId(1), Role::Member, false).await;
     world.set_policy(json!({"groups": {"group:ops": []}, "grants": []})).await;
@@ -85,22 +84,47 @@ async fn retried_approval_of_an_access_request_sends_no_second_email() {
         "access_requests.groups": ["group:ops"],
     });
     world.ok("PATCH", "/settings", json!({"values": values})).await;
-    let (admin, alice) = (world.api_key(json!({})).await, world.session_of(UserId(1)).await.unwrap());
+    let alice = world.session_of(UserId(1)).await.unwrap();
     let body = json!({"group": "group:ops", "reason": "incident", "duration": "1h"});
-    retry_after(&world, &alice, "POST /account/access", body, async {}).await;
-    let id = quorumscale_state::people::person(&world.cluster.view(), UserId(1)).requests[0].id;
+    retry_after(world, &alice, "POST /account/access", body, async {}).await;
+    quorumscale_state::people::person(&world.cluster.view(), UserId(1)).requests[0].id
+}
 
-    // Notices are queued in the background.
-    let emails = || outbox::waiting(&world.cluster.view()).count();
+/// Waits for the first notice, which is queued in the background, and returns the subjects of all that arrive with it.
+async fn queued_subjects(world: &World) -> Vec<String> {
+    let subjects = || -> Vec<String> {
+        outbox::waiting(&world.cluster.view()).map(|email| email.message.subject.clone()).collect()
+    };
     let queued = async {
-        while emails() == 0 {
+        while subjects().is_empty() {
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
     };
-    let queued = async { tokio::time::timeout(Duration::from_secs(30), queued).await.unwrap() };
-    retry_after(&world, &admin, &format!("POST /access/{id}/approve"), Value::Null, queued).await;
+    tokio::time::timeout(Duration::from_secs(30), queued).await.unwrap();
     tokio::time::sleep(Duration::from_millis(200)).await;
-    assert_eq!(emails(), 1);
+    subjects()
+}
+
+#[tokio::test]
+async fn retried_approval_of_an_access_request_sends_no_second_email() {
+    let world = World::new();
+    let (id, admin) = (access_request(&world).await, world.api_key(json!({})).await);
+    let queued = async { _ = queued_subjects(&world).await };
+    retry_after(&world, &admin, &format!("POST /access/{id}/approve"), Value::Null, queued).await;
+    assert_eq!(queued_subjects(&world).await.len(), 1);
+}
+
+#[tokio::test]
+async fn retry_without_a_stored_response_sends_no_second_email() {
+    let world = World::new();
+    let id = access_request(&world).await;
+    let admin = quorumscale_admin::auth::Principal::with_socket(world.cluster.id(), None);
+    let idempotency_key = Some(quorumscale_state::request_key("key", "digest"));
+    let ctx = quorumscale_cluster::WriteContext { idempotency_key, origin: None };
+    for _ in 0..2 {
+        quorumscale_admin::access::close(&world.options, &admin, ctx.clone(), id).await.unwrap();
+        assert_eq!(queued_subjects(&world).await, ["Your access to group:ops was rejected"]);
+    }
 }
 
 #[tokio::test]

@@ -175,8 +175,9 @@ async fn create(
         sharer,
         ports: Vec::new(),
     };
-    let (view, created) = invite(&options, ctx, all.into_iter().map(terms).collect()).await?;
-    send(&options, &principal, &view, created.iter().filter(|share| !share.terms.email.is_empty()).collect()).await?;
+    let (view, created) = invite(&options, ctx.clone(), all.into_iter().map(terms).collect()).await?;
+    let addressed = created.iter().filter(|share| !share.terms.email.is_empty()).collect();
+    send(&options, &principal, &ctx, &view, addressed).await?;
     let with_link = |share| DeviceInvite {
         invite_url: shares::secrets(&options, &principal, &view, share).map(|(_, url)| url),
         ..DeviceInvite::of(&view, share)
@@ -199,10 +200,11 @@ async fn delete(
 async fn resend(
     State(options): State<Arc<Options>>,
     principal: Principal,
+    ctx: WriteContext,
     Path(id): Path<String>,
 ) -> Result<Json<Empty>, OperationError> {
     let view = options.cluster.linearizable().await?;
-    send(&options, &principal, &view, vec![find(&view, &id)?]).await.map(|()| Json(Empty {}))
+    send(&options, &principal, &ctx, &view, vec![find(&view, &id)?]).await.map(|()| Json(Empty {}))
 }
 
 async fn accept(

@@ -126,6 +126,10 @@ async fn delete(
     Ok(Json(Empty {}))
 }
 
-async fn resend(State(options): State<Arc<Options>>, Path(id): Path<String>) -> Result<Json<Empty>, OperationError> {
-    invites::email(&options, &id).await.map(|()| Json(Empty {}))
+async fn resend(
+    State(options): State<Arc<Options>>,
+    ctx: WriteContext,
+    Path(id): Path<String>,
+) -> Result<Json<Empty>, OperationError> {
+    invites::email(&options, &ctx, &id).await.map(|()| Json(Empty {}))
 }

@@ -105,7 +105,7 @@ pub async fn sign_in(
     let edit = |session| AccountEdit::SignIn { user: user.id, proof, session };
     let session = start_session(options, browser, &user, recovery_codes, edit).await?;
     if enrolls {
-        announce(options, &user, browser.ip);
+        announce(options, WriteContext::default(), &user, browser.ip);
     }
     Ok(SignInOutcome::Started(session))
 }
@@ -131,10 +131,10 @@ pub async fn add_methods(
     } else if sets_password && new.totp_secret.is_empty() && methods::requires_second_factor(options) {
         return Err(methods::second_factor_required());
     }
-    let mut write = SecretWrite::new(options, ctx);
+    let mut write = SecretWrite::new(options, ctx.clone());
     let changes = new.check(options, &me.user, &write.secret("recovery")).await?;
     write.commit(ACTION, &format!("{} {}", new.totp_secret, new.client_data), edit(me, changes)).await?;
-    announce(options, &me.user, me.ip);
+    announce(options, ctx, &me.user, me.ip);
     let browser = accounts::get(&options.cluster.view(), me.user.id).map(|account| browser_token(options, account));
     Ok(Secrets { recovery_codes: new.recovery_codes(&write.secret("recovery")), browser })
 }
@@ -153,8 +153,8 @@ pub async fn remove_method(
         _ if account.passkeys.iter().any(|key| key.id == method) => MethodChange::RemovePasskey(method),
         _ => return Err(OperationError::not_found(format!("you have no passkey with the ID {method:?}"))),
     };
-    edit_people(options, ctx, ACTION, edit(me, vec![change])).await?;
-    announce(options, &me.user, me.ip);
+    edit_people(options, ctx.clone(), ACTION, edit(me, vec![change])).await?;
+    announce(options, ctx, &me.user, me.ip);
     Ok(())
 }
 
@@ -199,12 +199,12 @@ fn edit(me: &Myself, changes: Vec<MethodChange>) -> PeopleEdit {
     PeopleEdit::Account(AccountEdit::Change { user: me.user.id, changes, session: me.session.id.clone() }.into())
 }
 
-fn announce(options: &Options, user: &User, ip: IpAddr) {
+fn announce(options: &Options, ctx: WriteContext, user: &User, ip: IpAddr) {
     let text = format!(
         "The change came from {ip}. If it wasn't you, ask an admin to reset your account.\n\n{}\n",
         console_url(options, "/account")
     );
-    mail::notify(options, [user], "Your sign-in methods were changed", &text);
+    mail::notify(options, ctx, [user], "Your sign-in methods were changed", &text);
 }
 
 async fn start_session(

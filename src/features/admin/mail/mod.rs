@@ -6,9 +6,10 @@ use crate::Options;
 use crate::error::{ErrorKind, OperationError};
 use crate::secret::{random_hex, seal};
 use quorumscale_accounts::mail::{Letter, Mailer, OauthClient, Security};
+use quorumscale_cluster::WriteContext;
 use quorumscale_config::key;
 use quorumscale_state::outbox::{self, Delivery, Message, OutboxEdit, Topic};
-use quorumscale_state::{Caller, Command, User};
+use quorumscale_state::{Caller, Command, User, request_key};
 use quorumscale_util::boxed;
 use quorumscale_util::email;
 use std::time::Duration;
@@ -53,13 +54,22 @@ pub fn message(
     Ok(Message { id: random_hex::<16>(), topic, to: to.into(), subject: subject.into(), text })
 }
 
-/// Queues messages, and returns the state of each after a short wait for its first attempt.
-pub async fn send(options: &Options, messages: Vec<Message>) -> Result<Vec<Delivery>, OperationError> {
+/// Queues a request's messages once, however often it is retried. Returns the state of each after a short wait for its
+/// first attempt.
+pub async fn send(
+    options: &Options,
+    request: &WriteContext,
+    messages: Vec<Message>,
+) -> Result<Vec<Delivery>, OperationError> {
     if messages.is_empty() {
         return Ok(Vec::new());
     }
     let (keys, mut applied): (Vec<_>, _) = (messages.iter().map(Message::key).collect(), options.cluster.applied());
-    crate::edit_feature(options, Default::default(), ACTION, Command::Outbox(OutboxEdit::Queue(messages))).await?;
+    // The request's own key covers only its main command. The previous release would store this one differently.
+    let own_key = request.idempotency_key.as_ref().filter(|_| options.cluster.view().has_current_rules());
+    let idempotency_key = own_key.map(|key| request_key(&format!("{PURPOSE} {key}"), PURPOSE));
+    let ctx = WriteContext { idempotency_key, origin: None };
+    crate::edit_feature(options, ctx, ACTION, Command::Outbox(OutboxEdit::Queue(messages))).await?;
     let deadline = tokio::time::Instant::now() + WAIT;
     let state =
         |key: &String| outbox::get(&options.cluster.view(), key).map_or(Delivery::Queued, |it| it.delivery.clone());
@@ -70,8 +80,12 @@ pub async fn send(options: &Options, messages: Vec<Message>) -> Result<Vec<Deliv
 }
 
 /// Like [`send`], but fails if a message will never be delivered.
-pub async fn send_or_fail(options: &Options, messages: Vec<Message>) -> Result<(), OperationError> {
-    send(options, messages).await?.into_iter().try_for_each(|delivery| match delivery {
+pub async fn send_or_fail(
+    options: &Options,
+    request: &WriteContext,
+    messages: Vec<Message>,
+) -> Result<(), OperationError> {
+    send(options, request, messages).await?.into_iter().try_for_each(|delivery| match delivery {
         Delivery::Failed(error) => Err(OperationError::new(ErrorKind::UpstreamFailed, error)),
         _ => Ok(()),
     })
@@ -92,7 +106,13 @@ pub async fn send_test(options: &Options, to: &str) -> Result<(), OperationError
 }
 
 /// Queues a notice in the background. The console has the same information, so a failure is only logged.
-pub fn notify<'u>(options: &Options, users: impl IntoIterator<Item = &'u User>, subject: &str, text: &str) {
+pub fn notify<'u>(
+    options: &Options,
+    request: WriteContext,
+    users: impl IntoIterator<Item = &'u User>,
+    subject: &str,
+    text: &str,
+) {
     if mailer(options).is_none() {
         return;
     }
@@ -101,7 +121,7 @@ pub fn notify<'u>(options: &Options, users: impl IntoIterator<Item = &'u User>, 
     // Members cause notices, but may not write to the queue.
     let options = options.acting_as(Caller::default());
     boxed::spawn(quorumscale_util::work::inherit(async move {
-        if let Err(error) = send(&options, messages).await {
+        if let Err(error) = send(&options, &request, messages).await {
             tracing::warn!("cannot queue a notice: {error}");
         }
     }));
