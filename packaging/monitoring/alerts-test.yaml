@@ -101,7 +101,7 @@ tests:
         exp_alerts:
           - exp_labels: { severity: critical, job: quorumscale, instance: "c:9090" }
             exp_annotations:
-              summary: "The disk of c:9090 is almost full, so the replica is rejecting writes."
+              summary: "The disk of c:9090 is almost full. As the leader, the replica rejects new users, nodes and keys."
               action: "Free up space on the disk that holds data_dir. See \"Disk problems\" in docs/guides/operations.md."
 
   - name: a certificate is about to expire

@@ -63,7 +63,7 @@ groups:
         expr: quorumscale_disk_low{job="quorumscale"} == 1
         labels: { severity: critical }
         annotations:
-          summary: "The disk of {{ $labels.instance }} is almost full, so the replica is rejecting writes."
+          summary: "The disk of {{ $labels.instance }} is almost full. As the leader, the replica rejects new users, nodes and keys."
           action: "Free up space on the disk that holds data_dir. See \"Disk problems\" in docs/guides/operations.md."
 
       - alert: QuorumscaleDiskSlow

@@ -276,8 +276,8 @@ declare! {
         "How often the records on disk are compared with those in memory to detect silent corruption. 0 disables the \
          check.";
     CLUSTER_DISK_RESERVE: Text = "cluster.disk_reserve", Value("64MiB"),
-        "The minimum free space on the disk of data_dir. Below it, the replica rejects writes and transfers \
-         leadership. 0 disables the check.";
+        "The minimum free space on the disk of data_dir. Below it, the replica transfers leadership, or else \
+         accepts only essential writes, such as revocations. 0 disables the check.";
     CLUSTER_SLOW_SYNC: Duration = "cluster.slow_sync", Value("500ms"),
         "The disk sync time above which a leader transfers leadership to another replica. 0 disables the check.";
 
