@@ -240,7 +240,7 @@ async fn disable(
         expiration.is_none_or(|end| end > Timestamp::now())
     };
     let mut listed = Vec::new();
-    // The user is disabled by now, so a caller who cannot list the keys must not get an error.
+    // The user is already disabled, so a failure to list the keys must not fail the command.
     let keys = super::apikeys::keys(&client).await.unwrap_or_default();
     for key in keys.iter().filter(|key| is_labeled(key) && is_valid(key)) {
         let (prefix, id) = (&key.prefix, &key.id);

@@ -27,7 +27,7 @@ pub(super) async fn list(context: &mut Context<'_>) -> Result<(), Error> {
 }
 
 /// Names the suspended credentials after a user has lost rights, because programs or email may have stopped with them.
-/// The change has been made, so a caller who cannot list them gets no error.
+/// The change has already been made, so a failure to list them is ignored.
 pub(in crate::cli::users) async fn warn_of_suspended(context: &mut Context<'_>) {
     let Ok(Orphans { orphans }) = fetch(context).await else { return };
     let ids: Vec<_> = orphans.iter().filter(|it| it.works_until.is_none()).map(|it| sanitize(&it.id)).collect();
