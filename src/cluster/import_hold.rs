@@ -2,13 +2,18 @@
 //! take an old one's name or address, and make the import impossible.
 //!
 //! Each replica judges the files that it can see, and reports its decision. This module applies the strictest one to
-//! every write, and tracks whether any client can have received the Noise key from this replica.
+//! every write, and tracks whether any client can have received the Noise key from this replica. A replica that has not
+//! reported may have any evidence.
 
 use crate::{Cluster, Unavailable};
-use quorumscale_state::{AdmissionHold, AuditAuthor, Command, Proposal, State};
+use quorumscale_state::{AdmissionHold, AuditAuthor, Command, Proposal, ReplicaId, State};
 use std::net::IpAddr;
 use std::sync::{Mutex, OnceLock, PoisonError};
+use std::time::Duration;
 use tokio::sync::watch;
+
+/// How often a waiting write checks for the missing reports.
+const POLL_INTERVAL: Duration = Duration::from_millis(25);
 
 /// Whether clients can know the public half of a Noise key that this server did not generate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -32,6 +37,8 @@ impl KeyExposure {
 pub(crate) struct ImportHold {
     hold: Mutex<Option<AdmissionHold>>,
     key: OnceLock<watch::Sender<KeyExposure>>,
+    /// How long a write waits for missing reports. Unset if the replicas run without a server, and never report.
+    report_timeout: OnceLock<Duration>,
 }
 
 /// Returns true if the tailnet has no import, and nothing that one would conflict with.
@@ -60,9 +67,14 @@ impl Cluster {
         *self.replica.import_hold.hold.lock().unwrap_or_else(PoisonError::into_inner) = hold;
     }
 
+    /// Admits no one to a new cluster until every replica has reported. A write waits up to `timeout` for that.
+    pub fn require_import_reports(&self, timeout: Duration) {
+        _ = self.replica.import_hold.report_timeout.set(timeout);
+    }
+
     /// Returns the hold that this replica's own evidence calls for.
     pub fn own_import_hold(&self) -> Option<AdmissionHold> {
-        let ImportHold { hold, key } = &self.replica.import_hold;
+        let ImportHold { hold, key, .. } = &self.replica.import_hold;
         let has_earlier_clients = key.get().is_some_and(|key| matches!(*key.borrow(), KeyExposure::UsedEarlier(_)));
         has_earlier_clients.then_some(AdmissionHold::Everyone).or(*hold.lock().unwrap_or_else(PoisonError::into_inner))
     }
@@ -93,7 +105,49 @@ impl Cluster {
         }
     }
 
-    pub(crate) fn check_import_hold(&self, command: &Command) -> Result<(), Unavailable> {
+    /// Returns a description of a server whose evidence is needed and unknown, with the remedy.
+    pub(crate) fn missing_evidence(&self) -> Option<String> {
+        self.replica.import_hold.report_timeout.get()?;
+        let state = self.root_view();
+        // Reports have no hold until an upgrade is finished.
+        if is_in_service(&state) || !state.has_current_rules() {
+            return None;
+        }
+        let is_unreported = |id: &ReplicaId| *id != self.id() && state.replica_access(*id).is_none();
+        if let Some(id) = self.replica.node.members().into_keys().find(is_unreported) {
+            return Some(format!("replica {id} has not finished starting: start it, or run \"cluster remove {id}\""));
+        }
+        // A restored or recovered cluster must be able to serve before its other servers are back.
+        self.awaited_servers().filter(|_| state.server_keys().is_some_and(|keys| keys.previous_cluster_ids.is_empty()))
+    }
+
+    pub(crate) async fn check_import_hold(&self, command: &Command) -> Result<(), Unavailable> {
+        // In this order, a report that arrives between the two checks is not overlooked.
+        let is_complete = self.missing_evidence().is_none();
+        self.check_known_evidence(command)?;
+        if is_complete || matches!(command, Command::Import { .. }) {
+            return Ok(());
+        }
+        if !self.is_login(command) && !self.adds_conflict(&self.root_view(), command) {
+            return Ok(());
+        }
+        let timeout = self.replica.import_hold.report_timeout.get().copied().unwrap_or_default();
+        let deadline = tokio::time::Instant::now() + timeout;
+        while let Some(missing) = self.missing_evidence() {
+            if tokio::time::Instant::now() >= deadline {
+                return Err(Unavailable::Refused(format!("{missing}. A new cluster admits no one until then")));
+            }
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+        self.check_known_evidence(command)
+    }
+
+    fn is_login(&self, command: &Command) -> bool {
+        matches!(command, Command::StartLogin(_) | Command::StartBoundedLogin { .. })
+            || self.author() == Some(AuditAuthor::ProviderUser)
+    }
+
+    fn check_known_evidence(&self, command: &Command) -> Result<(), Unavailable> {
         let state = self.root_view();
         if is_in_service(&state) || matches!(command, Command::Import { .. }) {
             return Ok(());
@@ -101,8 +155,7 @@ impl Cluster {
         // This replica's own report may be from before a restart.
         let of_others = state.access_reports().filter(|(id, _)| *id != self.id()).map(|(_, access)| access.import_hold);
         let Some(hold) = of_others.fold(self.own_import_hold(), Ord::max) else { return Ok(()) };
-        let is_login = matches!(command, Command::StartLogin(_) | Command::StartBoundedLogin { .. })
-            || self.author() == Some(AuditAuthor::ProviderUser);
+        let is_login = self.is_login(command);
         let alternative = match hold {
             AdmissionHold::Everyone if is_login || self.adds_conflict(&state, command) => {
                 "set import_on_start to false"
@@ -128,4 +181,49 @@ impl Cluster {
 /// Returns true if that is a change.
 fn replace(old: &mut KeyExposure, new: KeyExposure) -> bool {
     std::mem::replace(old, new) != new
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::testing::{TIMEOUT, eventually, settings, user};
+    use quorumscale_state::testing::replica;
+    use quorumscale_state::{ClientAccessEdit, ReplicaAccess};
+
+    async fn with_silent_member(timeout: Duration) -> Cluster {
+        let cluster = Cluster::in_memory(settings());
+        cluster.require_import_reports(timeout);
+        assert_eq!(cluster.formation_obstacle(), None);
+        cluster.add_silent(ReplicaId(2));
+        eventually("replica 2 is a member", || cluster.formation_obstacle().is_some()).await;
+        cluster
+    }
+
+    async fn report(cluster: &Cluster, import_hold: Option<AdmissionHold>) {
+        cluster.write(Command::ReplicaUp(replica(2, 1))).await.unwrap();
+        let server_url = "https://vpn.example.com".to_owned();
+        let access =
+            ReplicaAccess { server_url, virtual_ip: None, is_witness: false, has_named_clients: false, import_hold };
+        let edit = ClientAccessEdit::Report { replica: ReplicaId(2), access };
+        cluster.write(Command::EditClientAccess { edit }).await.unwrap();
+    }
+
+    #[tokio::test]
+    async fn first_write_waits_for_every_members_evidence() {
+        for hold in [None, Some(AdmissionHold::Everyone)] {
+            let cluster = with_silent_member(TIMEOUT).await;
+            let (created, ()) = tokio::join!(cluster.write(user("alice")), report(&cluster, hold));
+            let is_held = created.is_err_and(|error| error.to_string().contains("first import Headscale's data"));
+            assert_eq!((is_held, is_empty(&cluster.view())), (hold.is_some(), hold.is_some()));
+        }
+    }
+
+    #[tokio::test]
+    async fn silent_member_keeps_everyone_out_until_it_reports() {
+        let cluster = with_silent_member(Duration::ZERO).await;
+        let error = cluster.write(user("alice")).await.unwrap_err().to_string();
+        assert!(error.contains("start it, or run \"cluster remove 2\""), "{error}");
+        report(&cluster, None).await;
+        cluster.write(user("alice")).await.unwrap();
+    }
 }

@@ -232,7 +232,7 @@ impl Cluster {
     fn send(&self, envelope: Envelope, ctx: WriteContext) -> BoxFuture<'_, Result<Done, WriteError>> {
         Box::pin(async move {
             let started_at = tokio::time::Instant::now();
-            self.check_import_hold(&envelope.command)?;
+            self.check_import_hold(&envelope.command).await?;
             let permit = self.wait_for_quota(&envelope).await?;
             // Registrations are frequent, and cannot revoke a credential.
             let is_registration = matches!(envelope.command, Command::RegisterWithKey { .. });

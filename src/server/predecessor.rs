@@ -25,6 +25,8 @@ use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 
 const BOOTSTRAP_TIMEOUT: Duration = Duration::from_secs(30);
+/// How long the first write waits for the other replicas' evidence. The CLI gives up after five seconds.
+const REPORT_TIMEOUT: Duration = Duration::from_secs(4);
 /// A Noise key that was written this long before the server's first start was not provisioned for it.
 const OLD_KEY: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 
@@ -47,11 +49,13 @@ pub async fn take_over(
     had_data: bool,
     stop: &CancellationToken,
 ) -> Result<(), StartError> {
+    cluster.require_import_reports(REPORT_TIMEOUT);
     let clients = EarlierClients::new(&config.data_dir);
     // Unless this run withholds the key too, it will be published.
     let is_key_unpublished = clients.take_unpublished()? || !had_data;
     let Some(takeover) = Takeover::of(config) else { return Ok(()) };
     let mut found = Ok(Found::Nothing);
+    let has_admitted = cluster.view().replica_access(cluster.id()).is_some_and(|report| report.import_hold.is_none());
     if is_empty(&cluster.view()) {
         found = headscale::survey(&takeover.sources).await;
         if takeover.is_in_place && !matches!(found, Ok(Found::Nothing | Found::Trace(_))) {
@@ -59,8 +63,8 @@ pub async fn take_over(
         } else if let Ok(Found::Nothing) = found {
             tracing::info!("there is nothing to import from Headscale's database {}", takeover.database());
         }
-    } else if !had_data && takeover.awaits_manual_import() && !is_in_service(&cluster.view()) {
-        // The other replicas accept users and keys until this one has joined them.
+    } else if !has_admitted && takeover.awaits_manual_import() && !is_in_service(&cluster.view()) {
+        // The other replicas accept users and keys until this one is added. A restart must not lift its hold.
         found = headscale::survey(&takeover.sources).await;
     }
     let may_have_clients = takeover.is_in_place && takeover.has_noise_key && matches!(found, Ok(Found::Nothing));

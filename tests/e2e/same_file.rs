@@ -196,3 +196,24 @@ async fn dns_name_forms_a_cluster_and_replaces_a_server_at_a_new_address() {
     servers.wait_for_voters(4, &[1, 2, 13]).await;
     assert!(servers.ok(4, "users list").contains("alice"));
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn cluster_is_not_healthy_until_every_listed_server_has_joined() {
+    let mut servers = Servers::new();
+    servers.list(1);
+    servers.start(1);
+    servers.ok(1, "cluster wait --timeout 90s");
+    servers.running.remove(&1);
+    servers.list(3);
+    servers.start(1);
+    servers.wait_for_voters(1, &[1]).await;
+    for line in ["cluster wait --timeout 0s", "users create alice"] {
+        let output = servers.command(1, line).env("QUORUMSCALE_CLI_TIMEOUT", "60s").output().unwrap();
+        let error = String::from_utf8_lossy(&output.stderr);
+        assert!(!output.status.success() && error.contains("only 1 of 3 servers have joined"), "{line}: {error}");
+    }
+    (2..=3).for_each(|server| servers.start(server));
+    let status: Value = serde_json::from_str(&servers.ok(1, "cluster wait --timeout 90s -o json")).unwrap();
+    assert_eq!(status["members"].as_array().map(Vec::len), Some(3), "{status}");
+    servers.ok(1, "users create alice");
+}

@@ -95,6 +95,9 @@ impl Cluster {
             cluster.start_replica(id);
         }
         cluster.healthy().await;
+        // A replica that fails before its first report would keep everyone out.
+        let has_formed = |id: u64| cluster.get(id, "/api/v1/cluster").is_some_and(|status| status["forming"].is_null());
+        eventually("the cluster has formed", HEALTHY_TIMEOUT, || (1..=size).all(has_formed)).await;
         // Replicas discover their identity provider in the background, and refuse logins until then.
         if cluster.settings.config.contains("oidc:\n  issuer:") {
             let has_tried = || (1..=size).all(|id| cluster.log(id).contains("OIDC discovery"));

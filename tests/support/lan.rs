@@ -132,7 +132,7 @@ impl Lan {
         let is_healthy = |id: u64| {
             let status = self.status(id);
             let healthy = status["members"].as_array().into_iter().flatten().filter(|member| member["healthy"] == true);
-            healthy.count() == REPLICAS.len() && self.run(id, "health").status.success()
+            healthy.count() == REPLICAS.len() && status["forming"].is_null() && self.run(id, "health").status.success()
         };
         eventually("the cluster is healthy", TIMEOUT, || REPLICAS.into_iter().all(is_healthy)).await;
     }

@@ -111,7 +111,8 @@ impl Goal {
         match self {
             Self::Healthy => {
                 status.members.iter().try_for_each(require_healthy)?;
-                let failure = status.writes_refused.clone().or_else(|| answer.joins_fail.clone());
+                let failure =
+                    [&status.writes_refused, &answer.forming, &answer.joins_fail].into_iter().find_map(Option::clone);
                 failure.map_or_else(|| Ok("All replicas are healthy".into()), Err)
             }
             Self::CaughtUp { index } => {

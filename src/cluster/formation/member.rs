@@ -79,6 +79,7 @@ pub struct Member {
 impl Member {
     pub fn new(replica: &Replica) -> Result<Self, StartError> {
         let roster = Arc::new(Roster::new(replica.node.options()).map_err(|e| StartError::Config(e.to_string()))?);
+        _ = replica.roster.set(roster.clone());
         let client = Client::new(replica.keys.secrets());
         Ok(Self {
             node: replica.node.clone(),

@@ -72,6 +72,7 @@ pub(crate) use member::Member;
 pub use quorumscale_cluster_types::servers::Servers;
 pub use quorumscale_cluster_types::stateful_set::{InvalidPeerAddress, PeerAddress, StatefulSet, is_host_port};
 pub use resize::{ResizeError, resize};
+pub(crate) use roster::Roster;
 pub(crate) use service::PodService;
 pub use size::{InvalidSize, MAX_REPLICAS, parse_size};
 pub use volume::{PREVIOUS, allow_bootstrap, has_left, request_recovery, request_rejoin, stored_id};
@@ -93,6 +94,18 @@ impl Cluster {
     pub fn is_joining(&self) -> bool {
         let node = &self.replica.node;
         node.options().is_automatic() && !node.members().get(&node.id()).is_some_and(|(_, voter)| *voter)
+    }
+
+    /// Returns a description of the configured servers that are not voters yet. The first server creates the cluster
+    /// alone, so the members don't show that others are missing.
+    pub(crate) fn awaited_servers(&self) -> Option<String> {
+        let node = &self.replica.node;
+        self.replica.roster.get()?.awaited(&node.members(), &node.feed().removed())
+    }
+
+    /// Returns why the cluster is not complete yet, with the remedy.
+    pub fn formation_obstacle(&self) -> Option<String> {
+        self.awaited_servers().or_else(|| self.missing_evidence()).filter(|_| self.scope.is_none())
     }
 
     /// Returns the `HOST:PORT` at which the other replicas reach this one.

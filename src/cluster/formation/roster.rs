@@ -8,8 +8,8 @@ use super::survey::Survey;
 use super::{Servers, StatefulSet, is_host_port, volume};
 use crate::wire::Pod;
 use crate::{InitialState, NEW_CLUSTER, Options};
-use quorumscale_state::Time;
-use std::collections::BTreeSet;
+use quorumscale_state::{ReplicaId, Time};
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -73,6 +73,30 @@ impl Roster {
             Source::Pods(set, size) => Some((set, size)),
             Source::Servers(_) => None,
         }
+    }
+
+    /// Returns a description of the servers that have yet to become voters. A member's flag is true if it votes.
+    pub fn awaited(
+        &self,
+        members: &BTreeMap<ReplicaId, (String, bool)>,
+        removed: &BTreeSet<ReplicaId>,
+    ) -> Option<String> {
+        let voters = members.values().filter(|(_, is_voter)| *is_voter).count() as u64;
+        let (expected, alternative) = match &self.source {
+            Source::Pods(_, size) => (size.get(), "lower the number of replicas"),
+            Source::Servers(list) => {
+                // A server that an administrator has removed stays out, although it may still be listed.
+                let is_vacant = |ordinal: &u64| members.keys().all(|id| id.pod_ordinal() != *ordinal);
+                let vacated: BTreeSet<u64> = removed.iter().map(|id| id.pod_ordinal()).filter(is_vacant).collect();
+                let key = match list.servers.dns_name() {
+                    Some(_) => "lower cluster.bootstrap_expect",
+                    None => "remove them from cluster.servers",
+                };
+                (list.servers.expected.saturating_sub(vacated.len()) as u64, key)
+            }
+        };
+        (voters < expected)
+            .then(|| format!("only {voters} of {expected} servers have joined: start the others, or {alternative}"))
     }
 
     /// Resolves `cluster.servers` again. Keeps the previous addresses if that fails.
@@ -153,5 +177,29 @@ impl Roster {
             }
             Source::Servers(list) => decide::check_founding_server(&self.own_address, list.servers.expected, survey),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn awaited(voters: &[u64], learners: &[u64], removed: &[u64]) -> Option<String> {
+        let entries = Vec::from_iter((1..=3).map(|host| format!("192.0.2.{host}:7946")));
+        let options = Options {
+            servers: Some(Servers { entries, expected: 3, finds_own_address: true }),
+            ..Options::for_tests(ReplicaId(1), "missing".into(), crate::testing::settings())
+        };
+        let members = voters.iter().chain(learners).map(|id| (ReplicaId(*id), (String::new(), voters.contains(id))));
+        Roster::new(&options).unwrap().awaited(&members.collect(), &removed.iter().copied().map(ReplicaId).collect())
+    }
+
+    #[test]
+    fn listed_server_is_awaited_until_it_votes_or_is_removed() {
+        assert!(awaited(&[1], &[], &[]).unwrap().starts_with("only 1 of 3 servers have joined"));
+        assert!(awaited(&[1, 2], &[3], &[]).unwrap().starts_with("only 2 of 3"));
+        assert!(awaited(&[1, 2], &[13], &[3]).unwrap().starts_with("only 2 of 3"));
+        assert_eq!(awaited(&[1, 2, 13], &[], &[3]), None);
+        assert_eq!(awaited(&[1, 2], &[], &[3, 13]), None);
     }
 }

@@ -108,6 +108,8 @@ pub struct Replica {
     pub calls: CallHandlers,
     pub history_source: OnceLock<Arc<dyn HistorySource>>,
     pub relay_inbox: RelayInbox,
+    /// Unset if the replica has no peer port.
+    pub roster: OnceLock<Arc<crate::formation::Roster>>,
     /// Canceled when the server has to restart.
     pub restart: CancellationToken,
 
@@ -185,6 +187,7 @@ impl Replica {
             local_nodes: LocalNodes::default(),
             calls: CallHandlers::default(),
             history_source: OnceLock::new(),
+            roster: OnceLock::new(),
             relay_inbox: RelayInbox::default(),
             restart: CancellationToken::new(),
             node,

@@ -229,9 +229,15 @@ async fn database_closes_a_cluster_that_got_a_user_before_its_replica_joined() {
     cluster.start_replica(id);
     cluster.wait_until_listening(id).await;
     cluster.add(1, id).await;
+    assert!(!can_start_login(&cluster).await, "a login started before the new replica's report");
     cluster.status_contains(1, "Delete this cluster's users and auth keys", true).await;
-    wait_until_closed(&cluster).await;
     cluster.refuses(1, "preauthkeys create --user bob", CLOSED);
+
+    cluster.stop(id).await;
+    cluster.start_replica(id);
+    cluster.healthy().await;
+    cluster.status_contains(id, "Delete this cluster's users and auth keys", true).await;
+    cluster.refuses(id, "preauthkeys create --user bob", CLOSED);
 
     cluster.cli(1, "users destroy --name bob --force");
     cluster.status_contains(1, "Stop Headscale, and run", true).await;

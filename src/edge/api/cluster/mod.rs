@@ -182,6 +182,9 @@ pub struct ClusterAnswer {
     /// and in a hosted tailnet.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub generation: Option<u64>,
+    /// The reason and the remedy, if a configured server has not joined yet, or a new cluster waits for a replica.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub forming: Option<String>,
     /// The reason and the remedy, if new clients cannot connect to the server URL.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub joins_fail: Option<String>,
@@ -259,6 +262,7 @@ async fn status(
         unconfirmed: copy != CopyStatus::Confirmed,
         rehearsal: copy == CopyStatus::Rehearsal,
         generation: generation::current(&view).filter(|_| options.cluster.tailnet().is_default()).map(|it| it.number),
+        forming: options.cluster.formation_obstacle(),
         joins_fail: options.cluster.reported(Concern::JoinsFail),
         joins_degraded: options.cluster.reported(Concern::JoinsDegraded),
         server_url: options.server_url.get(),
