@@ -7,7 +7,7 @@
 //! | `row.rs` | parses column values |
 //! | `users.rs`, `keys.rs`, `nodes.rs` | convert rows to records |
 //! | `files.rs` | the Noise key and the policy |
-//! | `survey.rs` | distinguishes data from placeholders |
+//! | `survey.rs`, `archive.rs` | distinguish data from placeholders |
 //!
 //! # Imported data
 //!
@@ -25,6 +25,7 @@
 //! conflict, such as two nodes with the same address, stops the import, and the error names the Headscale command that
 //! resolves the conflict.
 
+mod archive;
 mod database;
 mod files;
 mod keys;

@@ -5,7 +5,7 @@
 //! behind.
 
 use super::database::{Database, DatabaseError, Snapshot};
-use super::{ReadError, Sources, postgres, sqlite};
+use super::{ReadError, Sources, archive, postgres, sqlite};
 use quorumscale_config::HeadscaleDatabase;
 use quorumscale_state::Time;
 use quorumscale_util::boxed;
@@ -14,6 +14,10 @@ use std::path::{Path, PathBuf};
 
 /// Limits the search in a shared directory such as `/tmp`.
 const MAX_ENTRIES: usize = 1000;
+/// Reaches the database in `restore/DATE/var/lib/headscale` and in a copy of Docker's volumes.
+const MAX_DEPTH: usize = 8;
+/// The endings of files that only show that a program has run, whatever they contain.
+const LOCKS: [&str; 3] = ["lock", ".lck", ".pid"];
 
 /// The result of [`survey`].
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -70,6 +74,7 @@ fn survey_file(path: &Path, directories: &[PathBuf]) -> Result<Found, DatabaseEr
     let is_trace = |other: &PathBuf| {
         let other_name = other.file_name().unwrap_or_default().to_string_lossy();
         match other_name.trim_start_matches('.').strip_prefix(&*name).and_then(|suffix| suffix.chars().next()) {
+            Some(_) if LOCKS.iter().any(|ending| other_name.ends_with(*ending)) => false,
             // SQLite and Litestream also create these next to a placeholder that they have opened.
             Some('-') if !has_content && !is_blank(other) => true,
             // A backup, which may be compressed.
@@ -77,11 +82,11 @@ fn survey_file(path: &Path, directories: &[PathBuf]) -> Result<Found, DatabaseEr
             None if other != path && other_name.starts_with(&*stem) && other_name.contains(".sqlite.") => {
                 !is_blank(other)
             }
-            _ => other != path && sqlite::is_from_headscale(other),
+            _ => other != path && (sqlite::is_from_headscale(other) || archive::has_database(other, &name)),
         }
     };
-    // A volume may be mounted one level too high.
-    let nested = path.parent().into_iter().flat_map(entries).map(|entry| entry.join(&*name));
+    // A volume may be mounted too high, or a backup unpacked with its full paths.
+    let nested = path.parent().into_iter().flat_map(subdirectories).map(|directory| directory.join(&*name));
     let backups = ["backup", "backups"].into_iter().flat_map(|folder| entries(&path.with_file_name(folder)));
     let trace = directories.iter().flat_map(|directory| entries(directory)).chain(nested).chain(backups).find(is_trace);
     Ok(trace.map_or(Found::Nothing, Found::Trace))
@@ -98,6 +103,20 @@ fn summarize(snapshot: Snapshot) -> Result<Option<Summary>, DatabaseError> {
 
 fn entries(directory: &Path) -> impl Iterator<Item = PathBuf> + use<> {
     directory.read_dir().into_iter().flatten().take(MAX_ENTRIES).flatten().map(|entry| entry.path())
+}
+
+/// Returns the directories below `root`, level by level. Only the first level may have links, so there are no loops.
+fn subdirectories(root: &Path) -> Vec<PathBuf> {
+    let mut found = Vec::from_iter(entries(root).filter(|path| path.is_dir()));
+    let mut level = 0..found.len();
+    for _ in 1..MAX_DEPTH {
+        let below = found[level].iter().flat_map(|directory| entries(directory));
+        let below = below.filter(|path| path.symlink_metadata().is_ok_and(|file| file.is_dir()));
+        let below = Vec::from_iter(below.take(MAX_ENTRIES.saturating_sub(found.len())));
+        level = found.len()..found.len() + below.len();
+        found.extend(below);
+    }
+    found
 }
 
 fn is_blank(path: &Path) -> bool {
