@@ -162,6 +162,9 @@ async fn nameservers(context: &mut Context<'_>, command: Nameservers) -> Result<
             let mut table = Table::new(&["Domain", "Address", "With exit node", "Source"]);
             for server in &nameservers {
                 let domain = if server.domain.is_empty() { "(all)" } else { &server.domain };
+                if !server.warning.is_empty() {
+                    context.eprintln(&format!("Warning: {}: {}", server.address, server.warning));
+                }
                 table.row(
                     [domain, &server.address, &server.use_with_exit_node.to_string(), &server.source]
                         .map(Into::into)

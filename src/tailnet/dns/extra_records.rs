@@ -51,15 +51,13 @@ pub enum RecordError {
 impl ExtraRecord {
     /// Parses a record, and rejects one that clients would ignore or fail to parse.
     pub fn parse(name: &str, kind: &str, value: &str) -> Result<Self, RecordError> {
-        // Clients resolve a name with a dash at the edge of a label, which Headscale's files can have.
-        let (_, address) = values::address_record(name, kind, value)
-            .or_else(|error| values::address_record(&name.replace('-', "_"), kind, value).map_err(|_| error))?;
+        let (name, address) = values::address_record(name, kind, value)?;
         let kind = match address {
             _ if kind.trim().is_empty() => "",
             IpAddr::V4(_) => "A",
             IpAddr::V6(_) => "AAAA",
         };
-        Ok(Self { name: values::normalize_suffix(name), kind: kind.into(), value: address.to_string() })
+        Ok(Self { name: name.to_string(), kind: kind.into(), value: address.to_string() })
     }
 }
 
@@ -212,7 +210,7 @@ impl ExtraRecordNames {
     }
 }
 
-/// Skips names with a dash at the edge of a label, which no node or certificate can have.
+/// Skips names with a dash at the edge of a label, which no node, certificate or CNAME record can have.
 fn names_of(records: &[ExtraRecord]) -> BTreeSet<DnsName> {
     records.iter().filter_map(|record| record.name.parse().ok()).collect()
 }

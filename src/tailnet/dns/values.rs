@@ -24,9 +24,14 @@ pub enum ValueError {
     Doh { url: String, fault: String },
 }
 
-/// Parses the name of a record or a zone. A leading dot is an error, because it suggests a wildcard.
+/// Parses the name of a host or a zone. A leading dot is an error, because it suggests a wildcard.
 pub fn name(text: &str) -> Result<DnsName, DnsValueError> {
     typed::clean(text).trim_end_matches('.').parse()
+}
+
+/// Parses the name of a record, which may also have a dash at the edge of a label.
+pub fn record_name(text: &str) -> Result<DnsName, DnsValueError> {
+    DnsName::of_record(typed::clean(text).trim_end_matches('.'))
 }
 
 /// Parses a search domain or a split DNS domain. `None` is the root, which contains all names. An invalid domain would
@@ -74,15 +79,15 @@ pub fn record_data(kind: &str, value: &str) -> Result<RecordData, DnsValueError>
 }
 
 /// Parses a record that is sent to clients as it is, and therefore has to contain an address.
-pub fn address_record(record_name: &str, kind: &str, value: &str) -> Result<(DnsName, IpAddr), RecordError> {
+pub fn address_record(name: &str, kind: &str, value: &str) -> Result<(DnsName, IpAddr), RecordError> {
     if !["", "A", "AAAA"].iter().any(|known| known.eq_ignore_ascii_case(kind.trim())) {
-        return Err(RecordError::Kind { name: record_name.into(), kind: kind.into() });
+        return Err(RecordError::Kind { name: name.into(), kind: kind.into() });
     }
-    let parsed = name(record_name).map_err(RecordError::Name)?;
+    let parsed = record_name(name).map_err(RecordError::Name)?;
     match record_data(kind, value) {
         Ok(RecordData::A(address)) => Ok((parsed, address.into())),
         Ok(RecordData::Aaaa(address)) => Ok((parsed, address.into())),
-        _ => Err(RecordError::Value { name: record_name.into(), value: value.into() }),
+        _ => Err(RecordError::Value { name: name.into(), value: value.into() }),
     }
 }
 

@@ -20,7 +20,7 @@ pub(super) fn plan(planner: &mut Planner<'_>, entries: &[Spanned<document::Recor
     for spanned in entries {
         let entry = &spanned.value;
         planner.entry(line(spanned), &format!("DNS record {}", entry.name), |_| {
-            let name = values::name(&entry.name)?.qualified(&zone)?;
+            let name = values::record_name(&entry.name)?.qualified(&zone)?;
             let data = values::record_data(&entry.kind, &entry.value)?.qualified(&zone)?;
             let record = checked_record(&zone, DnsRecord { name, data, public: entry.public }, true)?;
             if record.name.within(&zone).is_none() && !entry.any_domain && !record.public {

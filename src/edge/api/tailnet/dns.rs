@@ -10,10 +10,12 @@ use crate::{Options, types};
 use axum::Extension;
 use axum::extract::State;
 use quorumscale_admin::auth::Principal;
+use quorumscale_admin::dns::nameservers::configuration::DnsConfiguration;
 use quorumscale_admin::error::OperationError;
 use quorumscale_admin::{LocalSettings, dns};
 use quorumscale_cluster::WriteContext;
-use quorumscale_dns::{Certificates, DnsSettings, values};
+use quorumscale_dns::values::{self, ValueError};
+use quorumscale_dns::{Certificates, DnsSettings};
 use quorumscale_state::{DnsName, DnsRecord, Nameserver, State as View};
 use quorumscale_util::typed;
 use schemars::JsonSchema;
@@ -103,7 +105,7 @@ fn configured(local: Local) -> Arc<DnsSettings> {
     local.map(|local| local.dns.borrow().clone()).unwrap_or_default()
 }
 
-async fn show(ReadState(view): ReadState, local: Local) -> Json<types::Dns> {
+async fn show(State(options): State<Arc<Options>>, ReadState(view): ReadState, local: Local) -> Json<types::Dns> {
     let file = configured(local);
     let all = file.with_managed(&view);
     let source = |key| if view.stored_setting(key).is_some() { "settings" } else { "file" };
@@ -120,6 +122,7 @@ async fn show(ReadState(view): ReadState, local: Local) -> Json<types::Dns> {
         domain: domain.unwrap_or_default().into(),
         source: source.into(),
         use_with_exit_node: file.is_used_with_exit_node(&view, domain, address),
+        warning: String::new(),
     };
     let mut nameservers: Vec<_> =
         file.nameservers.iter().map(|address| server(source("dns.nameservers.global"), None, address)).collect();
@@ -130,7 +133,19 @@ async fn show(ReadState(view): ReadState, local: Local) -> Json<types::Dns> {
     let managed = view.dns().nameservers.iter();
     nameservers
         .extend(managed.map(|entry| server("cluster", entry.domain.as_ref().map(DnsName::as_str), &entry.address)));
+    for (domain, resolver) in DnsConfiguration::of_settings(&options.settings, &view).resolvers() {
+        let Some(fault) = fault(domain.as_deref(), &resolver.address) else { continue };
+        let key = if domain.is_some() { "dns.nameservers.split" } else { "dns.nameservers.global" };
+        let warning = format!("clients do not receive this name server, because {fault}");
+        nameservers.push(types::Nameserver { warning, ..server(source(key), domain.as_deref(), &resolver.address) });
+    }
     Json(types::Dns { base_domain: view.base_domain().into(), nameservers, records })
+}
+
+/// Returns why a name server in the file or the settings is skipped. An unusable DoH server is not skipped.
+fn fault(domain: Option<&str>, address: &str) -> Option<ValueError> {
+    let of_address = values::name_server(address).err().filter(|error| !matches!(error, ValueError::Doh { .. }));
+    values::suffix(domain.unwrap_or_default()).err().or(of_address)
 }
 
 fn render_record(view: &View, settings: &DnsSettings, record: &DnsRecord) -> types::DnsRecord {
@@ -202,7 +217,7 @@ async fn remove_nameservers(
     Query(query): Query<NameserverFields>,
 ) -> Changed {
     let address = non_empty(typed::clean(&query.address).into_owned());
-    dns::remove_nameservers(&options, ctx, values::suffix(&query.domain)?, address).await?;
+    dns::remove_nameservers(&options, ctx, &query.domain, address).await?;
     Ok(Json(types::Empty {}))
 }
 
@@ -218,7 +233,7 @@ async fn set_domain(
 }
 
 fn record_name(view: &View, text: &str) -> Result<DnsName, OperationError> {
-    Ok(values::name(text)?.qualified(view.base_domain())?)
+    Ok(values::record_name(text)?.qualified(view.base_domain())?)
 }
 
 fn non_empty(text: String) -> Option<String> {

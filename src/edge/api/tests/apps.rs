@@ -297,6 +297,11 @@ async fn reports_agree_with_the_decision() {
 async fn apply(world: &World, document: &str) -> Value {
     let plan = world.ok("POST", "/apply/plan", json!({ "document": document })).await;
     assert_eq!(plan["problems"], json!([]));
+    send_steps(world, &plan).await;
+    plan
+}
+
+pub(super) async fn send_steps(world: &World, plan: &Value) {
     for call in plan["steps"].as_array().unwrap().iter().flat_map(|step| step["requests"].as_array().unwrap()) {
         let mut request = Request::builder().method(text(call, "/method").as_str()).uri(text(call, "/path"));
         for (header, field) in [(quorumscale_api::ENTRY, "entry"), (quorumscale_api::IF_REVISION, "revision")] {
@@ -308,7 +313,6 @@ async fn apply(world: &World, document: &str) -> Value {
         let response = send(&world.api, request.body(body.into()).unwrap()).await;
         assert_eq!(response.status, 200, "{call}: {}", response.text);
     }
-    plan
 }
 
 #[tokio::test]

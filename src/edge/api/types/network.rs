@@ -82,6 +82,9 @@ pub struct Nameserver {
     /// `cluster` or `file`.
     pub source: String,
     pub use_with_exit_node: bool,
+    /// The reason that clients do not receive the name server. Omitted if they do.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub warning: String,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]

@@ -96,7 +96,7 @@ pub fn resolve(context: &Context, host: &str) -> Result<Destination, Finding> {
         return Ok(at_address(context, address));
     }
     let view = context.view;
-    let name = host.parse::<DnsName>().and_then(|name| name.qualified(view.base_domain())).ok();
+    let name = DnsName::of_record(host).and_then(|name| name.qualified(view.base_domain())).ok();
     let name = name.as_ref().and_then(|name| view.dns().canonical(name));
     let canonical = name.map_or(host, DnsName::as_str);
     if let Some(node) = view.find_node(host).or_else(|| view.find_node(canonical)).filter(|node| context.may_name(node))

@@ -32,6 +32,10 @@ pub fn checked_record(zone: &str, record: DnsRecord, any_domain: bool) -> Result
     let DnsRecord { name, data, public } = record;
     // Clients cannot resolve TXT records locally, so the name servers have to serve them.
     let public = public || matches!(data, RecordData::Txt(_));
+    // Only the addresses that clients resolve locally may have a name that is not a valid host name.
+    if public || data.target().is_some() {
+        values::name(name.as_str())?;
+    }
     if name.within(zone).is_none() && !any_domain && !public {
         return Err(OperationError::conflict(format!(
             "{name} is outside the zone {zone:?}: choose a name in the zone, or use --any-domain to override it for \
@@ -56,28 +60,31 @@ pub async fn add_nameserver(options: &Options, ctx: WriteContext, server: Namese
     edit(options, ctx, "adding the name server", DnsEdit::AddNameserver(server)).await
 }
 
-/// Removes name servers, whether they are in the settings or were added with [`add_nameserver`].
+/// Removes name servers, whether they are in the settings or were added with [`add_nameserver`]. `domain` is empty for
+/// global ones. It may be invalid if the settings have it.
 pub async fn remove_nameservers(
     options: &Options,
     ctx: WriteContext,
-    domain: Option<DnsName>,
+    domain: &str,
     address: Option<String>,
 ) -> Result<(), OperationError> {
-    if domain.is_none() && address.is_none() {
+    let suffix = values::normalize_suffix(domain);
+    if suffix.is_empty() && address.is_none() {
         return Err(OperationError::conflict("specify the address or the domain of the name servers to remove"));
     }
     let removal = |view: &View| {
         let of = |domain: Option<&str>| nameservers::removal(&options.settings, view, domain, address.as_deref());
-        match &domain {
-            Some(domain) => of(Some(domain.as_str())),
+        match suffix.as_str() {
             // The name servers of the split DNS domain "." are listed as global ones.
-            None => of(None).or_else(|| of(Some(""))),
+            "" => of(None).or_else(|| of(Some(""))),
+            suffix => of(Some(suffix)),
         }
     };
     if removal(&*options.cluster.linearizable().await?).is_some() {
         let changes = |view: &View| removal(view).unwrap_or_default().changes(&options.settings, view);
         return options.settings.update(&ctx, &changes).await.map(drop).map_err(refusal);
     }
+    let domain = values::suffix(domain)?;
     edit(options, ctx, "removing name servers", DnsEdit::RemoveNameservers { domain, address }).await
 }
 

@@ -228,10 +228,11 @@ fn set_domain(txn: &mut Transaction, domain: &DnsName) -> Result<ManagedDns, Dns
     txn.nodes().try_for_each(|node| check_moved_node(txn, node, domain))?;
     txn.services().try_for_each(|service| check_moved_service(txn, &service.name, domain))?;
     txn.put::<SettingsTable>((), Settings { base_domain: domain.to_string(), ..Settings::clone(&old) });
+    let parse = if txn.has_current_rules() { DnsName::of_record } else { DnsName::new };
     let moved = |name: &DnsName| match name.within(&old.base_domain) {
         None => Ok(name.clone()),
         Some("") => Ok(domain.clone()),
-        Some(labels) => DnsName::new(&format!("{labels}.{domain}")),
+        Some(labels) => parse(&format!("{labels}.{domain}")),
     };
     let mut dns = ManagedDns::default();
     for record in &txn.dns().records {

@@ -181,6 +181,16 @@ pub struct DnsName(String);
 impl DnsName {
     /// Validates a name. `FromStr` does the same, but returns the error as text.
     pub(super) fn new(text: &str) -> Result<Self, DnsValueError> {
+        let name = Self::of_record(text)?;
+        match name.0.split('.').any(|label| label.starts_with('-') || label.ends_with('-')) {
+            true => Err(DnsValueError::Label { name: text.into(), error: LabelError::DashAtEdge }),
+            false => Ok(name),
+        }
+    }
+
+    /// Validates the name of a record. Unlike a host name, it may have a dash at the edge of a label, because clients
+    /// resolve such names, and Headscale's files can have them.
+    pub fn of_record(text: &str) -> Result<Self, DnsValueError> {
         let name = text.strip_suffix('.').unwrap_or(text).to_ascii_lowercase();
         if name.len() > 253 {
             return Err(DnsValueError::NameTooLong { name: text.into(), length: name.len() });
@@ -191,7 +201,6 @@ impl DnsName {
                 Some(c) => LabelError::Character(c),
                 None if label.is_empty() => LabelError::Empty,
                 None if label.len() > 63 => LabelError::TooLong(label.len()),
-                None if label.starts_with('-') || label.ends_with('-') => LabelError::DashAtEdge,
                 None => continue,
             };
             return Err(DnsValueError::Label { name: text.into(), error });
@@ -213,7 +222,11 @@ impl DnsName {
 
     /// Appends the base domain to a single label.
     pub fn qualified(self, base_domain: &str) -> Result<Self, DnsValueError> {
-        if self.0.contains('.') || self.0 == base_domain { Ok(self) } else { format!("{self}.{base_domain}").parse() }
+        if self.0.contains('.') || self.0 == base_domain {
+            Ok(self)
+        } else {
+            Self::of_record(&format!("{self}.{base_domain}"))
+        }
     }
 }
 

@@ -3,6 +3,7 @@
 use super::*;
 use quorumscale_config::Config;
 use quorumscale_dns::{DnsSettings, ResolverProfiles, parse_extra_records};
+use quorumscale_state::{SettingsEdit, StoredValue};
 
 /// The name server of the split DNS domains.
 const SERVER: &str = "10.0.0.53";
@@ -25,6 +26,7 @@ enum Entry {
     Policy,
     V1,
     V2,
+    Apply,
 }
 
 /// Each input with the value that clients receive, which is empty if the input is invalid.
@@ -59,6 +61,8 @@ const RECORDS: Cases = &[
     ("wiki.corp.example||FD00:0::1", "wiki.corp.example fd00::1"),
     ("wiki.corp.example|A|fd00::1", "wiki.corp.example fd00::1"),
     ("wiki.corp.example|AAAA|192.0.2.1", "wiki.corp.example 192.0.2.1"),
+    ("PR-12-.corp.example|A|192.0.2.1", "pr-12-.corp.example 192.0.2.1"),
+    ("-wiki.corp.example|A|192.0.2.1", "-wiki.corp.example 192.0.2.1"),
     ("wiki.corp.example|A|soon", ""),
     ("*.corp.example|A|192.0.2.1", ""),
     (".corp.example|A|192.0.2.1", ""),
@@ -87,7 +91,14 @@ impl Kind {
         let profile = |field: &str| policy(json!({"dns": [{"users": ["alice@"], field: value}]}));
         let add =
             |domain: &str, address: &str| ("POST", "/dns/nameservers", json!({"domain": domain, "address": address}));
+        let plan = |document: Value| ("POST", "/apply/plan", json!({"document": document.to_string()}));
         Some(match (entry, self) {
+            (Entry::Apply, Self::Record) => {
+                let mut record = value[0].clone();
+                record["any_domain"] = true.into();
+                plan(json!({"dns_records": [record]}))
+            }
+            (Entry::Apply, _) => plan(json!({"settings": {format!("dns.{key}"): value}})),
             (Entry::Setting, _) => ("PATCH", "/settings", json!({"values": {format!("dns.{key}"): value}})),
             (Entry::Policy, Self::SearchDomain) => profile("searchDomains"),
             (Entry::Policy, Self::SplitDomain | Self::SplitNameServer) => profile("split"),
@@ -149,6 +160,12 @@ async fn outcome(kind: Kind, entry: Entry, text: &str) -> Option<String> {
             let extra_records = parse_extra_records(&value.to_string()).unwrap();
             (DnsSettings { extra_records, ..DnsSettings::default() }, None)
         }
+        (Entry::Apply, _) => {
+            let (method, path, body) = kind.request(entry, text)?;
+            let plan = world.ok(method, path, body).await;
+            crate::apps::send_steps(world, &plan).await;
+            (world.options.settings.config(&world.cluster.view()).dns.settings(), Some(plan["problems"] == json!([])))
+        }
         _ => {
             let (method, path, body) = kind.request(entry, text)?;
             let response = match entry {
@@ -166,15 +183,17 @@ async fn outcome(kind: Kind, entry: Entry, text: &str) -> Option<String> {
 #[tokio::test]
 async fn every_entry_point_parses_dns_values_alike() {
     for (kind, cases, entry_points) in [
-        (Kind::SearchDomain, DOMAINS, 4),
-        (Kind::SplitDomain, DOMAINS, 5),
-        (Kind::NameServer, NAME_SERVERS, 5),
-        (Kind::SplitNameServer, NAME_SERVERS, 5),
-        (Kind::Record, RECORDS, 5),
+        (Kind::SearchDomain, DOMAINS, 5),
+        (Kind::SplitDomain, DOMAINS, 6),
+        (Kind::NameServer, NAME_SERVERS, 6),
+        (Kind::SplitNameServer, NAME_SERVERS, 6),
+        (Kind::Record, RECORDS, 6),
     ] {
         for (text, expected) in cases {
             let mut outcomes = Vec::new();
-            for entry in [Entry::File, Entry::RecordsFile, Entry::Setting, Entry::Policy, Entry::V1, Entry::V2] {
+            for entry in
+                [Entry::File, Entry::RecordsFile, Entry::Setting, Entry::Policy, Entry::V1, Entry::V2, Entry::Apply]
+            {
                 outcomes.extend(outcome(kind, entry, text).await.map(|received| (entry, received)));
             }
             let is_same = outcomes.iter().all(|(_, received)| received == expected);
@@ -185,7 +204,7 @@ async fn every_entry_point_parses_dns_values_alike() {
 
 #[tokio::test]
 async fn every_request_refuses_a_doh_server_that_clients_cannot_use() {
-    for entry in [Entry::Setting, Entry::Policy, Entry::V1, Entry::V2] {
+    for entry in [Entry::Setting, Entry::Policy, Entry::V1, Entry::V2, Entry::Apply] {
         assert_eq!(outcome(Kind::NameServer, entry, "https://doh.example/dns-query").await.unwrap(), "", "{entry:?}");
     }
 }
@@ -196,4 +215,36 @@ async fn name_server_of_the_root_domain_can_be_removed() {
     client.ok("PUT", "/tailnet/-/dns/split-dns", json!({".": [SERVER, "10.0.0.54"]})).await;
     client.world.ok("DELETE", &format!("/dns/nameservers?address={SERVER}"), Value::Null).await;
     assert_eq!(client.ok("GET", "/tailnet/-/dns/split-dns", Value::Null).await, json!({".": ["10.0.0.54"]}));
+}
+
+#[tokio::test]
+async fn record_with_a_dash_at_the_edge_moves_with_the_domain_and_stays_private() {
+    let world = World::new();
+    world.ok("POST", "/dns/records", json!({"name": "pr-", "value": "192.0.2.1"})).await;
+    for body in [
+        json!({"name": "qa-", "value": "192.0.2.1", "public": true}),
+        json!({"name": "qa-", "type": "CNAME", "value": "wiki"}),
+    ] {
+        assert!(world.call("POST", "/dns/records", body).await.text.contains("a dash at the edge"));
+    }
+    let edit = quorumscale_state::DnsEdit::SetDomain("net.example.org".parse().unwrap());
+    world.cluster.write(Command::EditDns { edit }).await.unwrap();
+    world.ok("DELETE", "/dns/records?name=pr-.net.example.org", Value::Null).await;
+    assert!(world.cluster.view().dns().records.is_empty());
+}
+
+#[tokio::test]
+async fn stored_name_server_that_is_skipped_is_listed_and_can_be_removed() {
+    let world = World::new();
+    let split = json!({"*.corp.example": [SERVER], "lab.example": ["tls://9.9.9.9"]});
+    let values = [("dns.nameservers.split".to_owned(), Some(StoredValue::Json(split.to_string())))].into();
+    let edit = SettingsEdit { version: 0, values, core: None, removed_nameservers: Vec::new(), omitted_admins: None };
+    world.cluster.write(Command::EditSettings { edit }).await.unwrap();
+    for (domain, reason) in [("*.corp.example", "use corp.example"), ("lab.example", "is not a name server address")] {
+        let dns = world.ok("GET", "/dns", Value::Null).await;
+        let first = &dns["nameservers"][0];
+        assert!(first["domain"] == domain && first["warning"].to_string().contains(reason), "{dns}");
+        world.ok("DELETE", &format!("/dns/nameservers?domain={domain}"), Value::Null).await;
+    }
+    assert_eq!(world.ok("GET", "/dns", Value::Null).await["nameservers"], json!([]));
 }

@@ -7,8 +7,9 @@ import { h } from "../../ui/dom.js";
 import { form } from "../../ui/form.js";
 import { breakable } from "../../ui/format.js";
 import { emptyState, section } from "../../ui/layout.js";
-import { pagedTable } from "../../ui/table.js";
+import { cell, pagedTable } from "../../ui/table.js";
 import { notify } from "../../ui/toast.js";
+import { sentence } from "../cluster/status.js";
 import { rowMenu, sourceCell } from "./rows.js";
 
 /** @type {import("../../ui/types").Field[]} */
@@ -46,11 +47,11 @@ const FIELDS = [
  * @param {import("./types").Editor} editor
  */
 export function nameservers(dns, editor) {
-  const rows = dns.nameservers.map(({ domain, address, source, useWithExitNode }) => {
+  const rows = dns.nameservers.map(({ domain, address, source, useWithExitNode, warning }) => {
     const effect = `Machines will no longer query it for ${domain || "any domain"}.`;
     const path = /** @type {const} */ (`/dns/nameservers?${new URLSearchParams({ domain, address })}`);
     return [
-      h("span", { class: "mono wrap" }, breakable(address)),
+      cell(h("span", { class: "mono wrap" }, breakable(address)), warning && sentence(warning)),
       badges(
         domain ? [h("span", {}, breakable(domain)), badge("Split DNS", "info")] : "All domains",
         useWithExitNode && badge("Use with exit node"),
