@@ -7,7 +7,7 @@
 //! The recursor of `hickory-resolver` 0.26 cannot replace this search. It returns neither a zone's servers nor the
 //! parent's referral, ignores the authoritative flag, and turns a lame server's referral to the root into NXDOMAIN.
 
-use crate::lookup::{self, PORT, is_authoritative, name_servers_in};
+use crate::lookup::{self, is_authoritative, name_servers_in};
 use crate::public_name::is_public;
 use futures::FutureExt;
 use futures::future::{BoxFuture, join_all};
@@ -19,6 +19,8 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 use tokio::time::Instant;
 
+/// Unit tests may lack the privilege to listen on the standard port.
+const PORT: u16 = if cfg!(test) { 15_353 } else { lookup::PORT };
 const MAX_SERVERS: usize = 8;
 const MAX_ADDRESSES: usize = 4;
 /// How many servers of a parent zone are queried at once.
@@ -189,4 +191,93 @@ async fn search_host(host: &Name) -> Option<Vec<std::net::IpAddr>> {
     let read = |kind| lookup::first(&servers, host, kind, &is_authoritative);
     let (v4, v6) = tokio::join!(read(RecordType::A), read(RecordType::AAAA));
     Some(v4.iter().chain(&v6).flat_map(|(_, response)| lookup::addresses_in(response)).collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use hickory_proto::op::{Metadata, ResponseCode};
+    use hickory_proto::rr::Record;
+    use hickory_proto::rr::rdata::{A, NS, SOA};
+    use std::net::Ipv4Addr;
+    use tokio::net::UdpSocket;
+
+    fn name(text: &str) -> Name {
+        lookup::absolute(text).unwrap()
+    }
+
+    /// Starts a server on a loopback address of its own. `fill` completes the response, which has the request's flags.
+    async fn serve(fill: impl Fn(&mut Message) + Send + 'static) -> Ipv4Addr {
+        let ip = Ipv4Addr::new(127, rand::random_range(1..255), rand::random(), rand::random_range(1..255));
+        let socket = UdpSocket::bind((ip, PORT)).await.unwrap();
+        tokio::spawn(async move {
+            let mut buffer = [0; 1500];
+            while let Ok((length, client)) = socket.recv_from(&mut buffer).await {
+                let request = Message::from_vec(&buffer[..length]).unwrap();
+                let mut response = Message::response(request.metadata.id, request.metadata.op_code);
+                response.metadata = Metadata::response_from_request(&request.metadata);
+                response.queries.clone_from(&request.queries);
+                fill(&mut response);
+                socket.send_to(&response.to_vec().unwrap(), client).await.unwrap();
+            }
+        });
+        ip
+    }
+
+    /// Adds NS records with glue, so that nothing is looked up on the system's resolver.
+    fn refer(response: &mut Message, zone: &str, servers: &[Ipv4Addr]) {
+        for (number, ip) in servers.iter().enumerate() {
+            let host = name(&format!("ns{number}.{zone}"));
+            response.add_authority(Record::from_rdata(name(zone), 60, RData::NS(NS(host.clone()))));
+            response.add_additional(Record::from_rdata(host, 60, RData::A(A(*ip))));
+        }
+    }
+
+    fn add_soa(response: &mut Message) {
+        let soa = SOA::new(name("ns0.corp.test"), name("admin.corp.test"), 1, 60, 60, 60, 60);
+        response.add_answer(Record::from_rdata(name("corp.test"), 60, RData::SOA(soa)));
+    }
+
+    /// Starts the server of `corp.test`, which gives itself an address that differs from its parent's glue.
+    async fn zone_server() -> Ipv4Addr {
+        serve(|response| {
+            response.metadata.authoritative = true;
+            add_soa(response);
+            refer(response, "corp.test", &[Ipv4Addr::LOCALHOST]);
+        })
+        .await
+    }
+
+    async fn search_from(parents: &[Ipv4Addr]) -> Found {
+        let (host, mut cut) = (name("web.corp.test"), Message::query());
+        refer(&mut cut, "test", parents);
+        descend(&host, (name("test"), cut), Goal::Zone, Hosts::Public).await.expect("the zone is found")
+    }
+
+    #[tokio::test]
+    async fn parent_that_is_also_a_resolver_returns_its_referral() {
+        let server = zone_server().await;
+        let parent = serve(move |response| match response.metadata.recursion_desired {
+            true => add_soa(response),
+            false => refer(response, "corp.test", &[server]),
+        });
+        assert_eq!(search_from(&[parent.await]).await.zone, name("corp.test"));
+    }
+
+    #[tokio::test]
+    async fn last_of_a_parents_servers_is_tried() {
+        let server = zone_server().await;
+        let mut parents =
+            vec![serve(|response| response.metadata.response_code = ResponseCode::Refused).await; MAX_SERVERS - 1];
+        parents.push(serve(move |response| refer(response, "corp.test", &[server])).await);
+        assert_eq!(search_from(&parents).await.zone, name("corp.test"));
+    }
+
+    #[tokio::test]
+    async fn parents_glue_is_not_replaced() {
+        let server = zone_server().await;
+        let found = search_from(&[serve(move |response| refer(response, "corp.test", &[server])).await]).await;
+        let zone = describe(&name("web.corp.test"), found, Hosts::Public).await.unwrap();
+        assert_eq!(zone.servers[&name("ns0.corp.test")], [SocketAddr::from((server, PORT))]);
+    }
 }
