@@ -4,6 +4,7 @@
 //! doesn't verify the certificate there, because the Noise handshake authenticates the server.
 //!
 //! No one has asked for this port, so a program that has used it before keeps it, even if it starts later after a reboot.
+//! The exception is a port that an admin has given to Funnel, which then gets its connections from this listener.
 
 use super::deflector::Deflector;
 use super::listener_limiter::ListenerLimiter;
@@ -16,6 +17,7 @@ use quorumscale_cluster::{Cluster, Concern};
 use quorumscale_config::{Config, FunnelListener, LiveConfig, ServerUrl};
 use quorumscale_control::ViaFormerUrl;
 use quorumscale_derp::{Certificate, PortSharing};
+use quorumscale_funnel::SharedAddress;
 use quorumscale_util::boxed;
 use quorumscale_util::tls::generate_key;
 use rcgen::{CertificateParams, DnType, Issuer};
@@ -47,8 +49,8 @@ pub struct FallbackPort {
     /// When another program was last seen on the port.
     taken_at: Option<Instant>,
     listener: Option<Arc<TcpListener>>,
-    /// The address while it is open. Funnel then gets its connections from this listener.
-    open: watch::Sender<Option<SocketAddr>>,
+    /// The address while it is needed. Funnel then leaves it to this listener.
+    shared: watch::Sender<Option<SharedAddress>>,
 }
 
 /// The parts that serve the port's connections.
@@ -72,13 +74,22 @@ enum PortError {
     Other(io::Error),
 }
 
+impl PortError {
+    fn kind(&self) -> io::ErrorKind {
+        match self {
+            Self::Taken => io::ErrorKind::AddrInUse,
+            Self::Forbidden(error) | Self::Other(error) => error.kind(),
+        }
+    }
+}
+
 impl FallbackPort {
     /// Opens the port at once if it is needed, before Funnel can.
     pub fn new(file: &Config, config: LiveConfig, cluster: Cluster) -> Self {
         let taken_file = file.data_dir.join(TAKEN_FILE);
         let taken_at = taken_file.exists().then(Instant::now);
-        let (address, open) = (address(file), watch::Sender::new(None));
-        let mut port = Self { cluster, config, address, taken_file, taken_at, listener: None, open };
+        let (address, shared) = (address(file), watch::Sender::new(None));
+        let mut port = Self { cluster, config, address, taken_file, taken_at, listener: None, shared };
         // The first check reports the error.
         let _ = port.reconcile();
         port
@@ -88,8 +99,8 @@ impl FallbackPort {
         self.address
     }
 
-    pub fn open_address(&self) -> watch::Receiver<Option<SocketAddr>> {
-        self.open.subscribe()
+    pub fn shared_address(&self) -> watch::Receiver<Option<SharedAddress>> {
+        self.shared.subscribe()
     }
 
     /// Runs until the future is dropped.
@@ -132,6 +143,13 @@ impl FallbackPort {
     /// Opens or closes the port.
     fn reconcile(&mut self) -> Result<(), PortError> {
         let wanted = self.address.filter(|_| self.is_needed());
+        let result = self.listen_on(wanted);
+        let error = result.as_ref().err().map(PortError::kind);
+        self.shared.send_replace(wanted.map(|address| SharedAddress { address, error }));
+        result
+    }
+
+    fn listen_on(&mut self, wanted: Option<SocketAddr>) -> Result<(), PortError> {
         match wanted {
             None => self.listener = None,
             Some(address) if self.listener.is_none() => {
@@ -140,12 +158,13 @@ impl FallbackPort {
             }
             Some(_) => {}
         }
-        self.open.send_replace(wanted);
         Ok(())
     }
 
     fn take(&mut self, address: SocketAddr) -> Result<TcpListener, PortError> {
-        let is_reserved = self.taken_at.is_some_and(|time| time.elapsed() < RESERVED_FOR);
+        let is_for_ingress =
+            self.cluster.view().is_ingress_enabled() && ingress_address(&self.config.borrow(), address).is_some();
+        let is_reserved = !is_for_ingress && self.taken_at.is_some_and(|time| time.elapsed() < RESERVED_FOR);
         let result =
             if is_reserved { sockets::check_tcp(address).map(|()| None) } else { sockets::bind_tcp(address).map(Some) };
         match result {
@@ -156,8 +175,8 @@ impl FallbackPort {
             }
             Ok(None) => Err(PortError::Taken),
             Err(error) if error.kind() == io::ErrorKind::AddrInUse => {
-                // This replica's own ingress has the port if server_url has changed since it started.
-                if !self.cluster.view().is_ingress_enabled() && self.taken_at.replace(Instant::now()).is_none() {
+                // This replica's own ingress may be about to release the port.
+                if !is_for_ingress && self.taken_at.replace(Instant::now()).is_none() {
                     let _ = std::fs::write(&self.taken_file, "");
                 }
                 Err(PortError::Taken)
@@ -191,11 +210,15 @@ fn address(file: &Config) -> Option<SocketAddr> {
     if sockets::tcp_listeners(file).iter().any(|(_, other)| sockets::overlaps(wanted, *other)) {
         return None;
     }
-    let of_funnel = file.funnel.ports.iter().find_map(|port| match port.listener {
+    Some(ingress_address(file, wanted).unwrap_or(wanted))
+}
+
+/// Returns the address of Funnel's own listener that conflicts with `wanted`.
+fn ingress_address(config: &Config, wanted: SocketAddr) -> Option<SocketAddr> {
+    config.funnel.ports.iter().find_map(|port| match port.listener {
         FunnelListener::Own(other) if sockets::overlaps(wanted, other) => Some(other),
         _ => None,
-    });
-    Some(of_funnel.unwrap_or(wanted))
+    })
 }
 
 /// Generates a certificate whose issuer differs from its subject. Clients accept any, but if the two are equal, they

@@ -43,7 +43,7 @@ pub fn start(
         proxies: proxies.clone(),
         applications: apps::entrance(proxy, config, cluster, policies, stop),
         bind: sockets::bind_tcp,
-        shared_address: fallback.open_address(),
+        shared_address: fallback.shared_address(),
         name_server_problem: name_server::start(config, cluster, policies, stop),
     });
     spawn_cancellable(stop, ingress.clone().run());

@@ -61,10 +61,18 @@ pub struct Environment {
     pub applications: Entrance,
     /// Opens a listener in the same way as the replica's other listeners.
     pub bind: fn(SocketAddr) -> io::Result<TcpListener>,
-    /// An address that another listener has open for now. That listener calls [`Ingress::divert`].
-    pub shared_address: tokio::sync::watch::Receiver<Option<SocketAddr>>,
+    /// An address that is left to another listener for now. That listener calls [`Ingress::divert`].
+    pub shared_address: tokio::sync::watch::Receiver<Option<SharedAddress>>,
     /// The reason that this replica can't serve the public names, if it is supposed to.
     pub name_server_problem: tokio::sync::watch::Receiver<Option<String>>,
+}
+
+/// An address that another listener of this replica needs.
+#[derive(Clone, Copy)]
+pub struct SharedAddress {
+    pub address: SocketAddr,
+    /// Why that listener is not open.
+    pub error: Option<io::ErrorKind>,
 }
 
 /// This replica's ingress. Clones refer to the same one.

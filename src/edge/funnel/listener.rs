@@ -35,7 +35,13 @@ pub async fn serve(env: &Environment, router: &Arc<Router>, health: &Health) {
         async move {
             let FunnelListener::Own(addr) = listener else { return health.set_port(port, Ok(())) };
             if port == applications::PORT {
-                return handler.accept(bind(env, port, addr, health).await).await;
+                loop {
+                    let listener = bind(env, port, addr, health).await;
+                    tokio::select! {
+                        () = handler.clone().accept(listener) => {}
+                        () = until_shared(env, addr) => {}
+                    }
+                }
             }
             // Applications alone open no other port, and don't fail because one is in use.
             loop {
@@ -71,15 +77,28 @@ impl BindError {
 
 async fn bind(env: &Environment, port: u16, addr: SocketAddr, health: &Health) -> TcpListener {
     loop {
-        match (env.bind)(addr) {
-            Ok(listener) => {
+        let shared = *env.shared_address.borrow();
+        let result = match shared.filter(|shared| shared.address == addr) {
+            Some(shared) => shared.error.map_or(Ok(None), |kind| Err(io::Error::from(kind))),
+            None => (env.bind)(addr).map(Some),
+        };
+        match result {
+            Ok(Some(listener)) => {
                 health.set_port(port, Ok(()));
                 return listener;
             }
-            Err(_) if *env.shared_address.borrow() == Some(addr) => health.set_port(port, Ok(())),
+            Ok(None) => health.set_port(port, Ok(())),
             Err(source) => health.set_port(port, Err(BindError { port, addr, source })),
         }
         tokio::time::sleep(BIND_RETRY).await;
+    }
+}
+
+/// Waits until another listener needs the address. Only that one can serve both kinds of connection.
+async fn until_shared(env: &Environment, addr: SocketAddr) {
+    let mut shared = env.shared_address.clone();
+    if shared.wait_for(|shared| shared.is_some_and(|shared| shared.address == addr)).await.is_err() {
+        std::future::pending().await
     }
 }
 

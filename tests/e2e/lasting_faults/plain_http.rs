@@ -106,20 +106,49 @@ async fn client_with_a_name_for_a_private_url_opens_port_443() {
     rename(&deployment, &client, 2, "moved").await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs root for network namespaces"]
-async fn program_that_had_port_443_keeps_it_across_restarts() {
-    let mut deployment = Deployment::start(Access::PlainName).await;
-    assert!(listeners(&deployment, 1).contains("quorumscale"));
+/// Restarts replica 1 next to a web server that has its port 443.
+async fn occupy_port(deployment: &mut Deployment) -> Process {
     deployment.lan.stop(1).await;
     let (mut command, log) = (deployment.lan.command(host_of(1)), deployment.lan.dir().join("web.log"));
     let web_server = Process::start(command.args(["python3", "-m", "http.server", "443"]), &log);
-    eventually("the web server listens", TIMEOUT, || listeners(&deployment, 1).contains("python")).await;
+    eventually("the web server listens", TIMEOUT, || listeners(deployment, 1).contains("python")).await;
     deployment.lan.start().await;
     deployment.lan.reports(2, "cannot listen on [::]:443: another program uses it").await;
+    web_server
+}
 
-    drop(web_server);
+async fn assert_port_stays_reserved(mut deployment: Deployment) {
+    drop(occupy_port(&mut deployment).await);
     deployment.lan.stop(1).await;
     deployment.lan.start().await;
     assert_eq!(listeners(&deployment, 1), "");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root for network namespaces"]
+async fn program_that_had_port_443_keeps_it_across_restarts() {
+    let deployment = Deployment::start(Access::PlainName).await;
+    assert!(listeners(&deployment, 1).contains("quorumscale"));
+    assert_port_stays_reserved(deployment).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root for network namespaces"]
+async fn program_keeps_port_443_if_funnel_does_not_use_it() {
+    let mut deployment = Deployment::start(Access::PlainName).await;
+    let url = format!("server_url: {URL}");
+    deployment.lan.reconfigure(1, &url, &format!("funnel: {{ listen_addr_443: \"\" }}\n{url}"));
+    deployment.lan.cli(1, "funnel enable --wait 0");
+    assert_port_stays_reserved(deployment).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root for network namespaces"]
+async fn port_443_serves_clients_after_a_program_has_left_it_to_funnel() {
+    let mut deployment = Deployment::start(Access::PlainName).await;
+    drop(occupy_port(&mut deployment).await);
+    deployment.lan.cli(1, "funnel enable --wait 0");
+    let request = format!("curl -ks --noproxy '*' -m 5 https://{}/ || true", address_of(host_of(1)));
+    let serves_clients = || deployment.lan.shell(host_of(2), &request).contains("only serves Tailscale clients");
+    eventually("the port serves the client protocol", TIMEOUT, serves_clients).await;
 }
