@@ -1,5 +1,6 @@
 //! SSH session recording, with OpenSSH and stock clients.
 
+mod limits;
 pub mod reports;
 pub mod tailnet;
 

@@ -71,3 +71,15 @@ async fn swarm_workday_survives_the_loss_of_a_replica() {
     }
     assert!(cluster.reap_if_exited(3));
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn swarm_workday_follows_its_pace() {
+    let cluster = Cluster::start(1).await;
+    let (key, url) = (cluster.cli(1, "preauthkeys create --tags tag:web --reusable"), cluster.url(1));
+    for (flags, has_changes) in [("--prefix fast", true), ("--prefix slow --workday-pace 7d", false)] {
+        let line =
+            format!("debug swarm -n 10 --workday 2s --until connect --settle 0s --auth-key {key} --servers {url}");
+        let report = cluster.json(1, &Vec::from_iter(line.split(' ').chain(flags.split(' '))));
+        assert_eq!(report["workday"]["change"]["count"].as_u64() > Some(0), has_changes, "{report}");
+    }
+}
