@@ -96,8 +96,8 @@ impl Cluster {
         node.options().is_automatic() && !node.members().get(&node.id()).is_some_and(|(_, voter)| *voter)
     }
 
-    /// Returns a description of the configured servers that are not voters yet. The first server creates the cluster
-    /// alone, so the members don't show that others are missing.
+    /// Returns a description of the configured servers that are not voters yet. A new cluster has only its first
+    /// server as a member, so the membership doesn't show that others are missing.
     pub(crate) fn awaited_servers(&self) -> Option<String> {
         let node = &self.replica.node;
         self.replica.roster.get()?.awaited(&node.members(), &node.feed().removed())

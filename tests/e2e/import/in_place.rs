@@ -52,6 +52,14 @@ impl Directory {
     }
 }
 
+fn insert_old_node() -> String {
+    format!(
+        r#"INSERT INTO nodes(machine_key, node_key, host_info, ipv4, given_name, user_id)
+           VALUES ('mkey:{0}', 'nodekey:{0}', '{{"IPNVersion": "1.76.1-t0123"}}', '100.64.0.1', 'attic', 1)"#,
+        "11".repeat(32)
+    )
+}
+
 async fn restart(cluster: &mut Cluster) {
     cluster.stop(1).await;
     cluster.start_replica(1);
@@ -96,11 +104,7 @@ async fn reader_neither_prevents_the_import_nor_counts_as_a_change() {
     let dir = Directory::with_key();
     let litestream = dir.add_database();
     litestream.execute_batch(LITESTREAM).unwrap();
-    let old = format!(
-        r#"INSERT INTO nodes(machine_key, node_key, host_info, ipv4, given_name, user_id)
-           VALUES ('mkey:{0}', 'nodekey:{0}', '{{"IPNVersion": "1.76.1-t0123"}}', '100.64.0.1', 'attic', 1)"#,
-        "11".repeat(32)
-    );
+    let old = insert_old_node();
     litestream.execute_batch(&format!("{old}; BEGIN; SELECT count(*) FROM nodes")).unwrap();
     let mut cluster = dir.start("").await;
     assert_eq!(cluster.nodes(1).len(), 1);
@@ -317,4 +321,14 @@ async fn postgres_counts_only_if_it_has_records() {
     let cluster = start().await;
     assert_closed(&cluster).await;
     cluster.status_contains(1, "has no table", true).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn rehearsal_names_clients_that_are_too_old() {
+    let dir = Directory::with_key();
+    dir.add_database().execute_batch(&insert_old_node()).unwrap();
+    let cluster = dir.start("import_on_start: false\n").await;
+    let output = cluster.run(1, &["import", "headscale", "--headscale-config", "config.yaml", "--dry-run"]);
+    let printed = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+    assert!(output.status.success() && printed.contains("runs Tailscale 1.76.1"), "{printed}");
 }
