@@ -5,10 +5,17 @@ use super::context::Context;
 use super::error::Error;
 use super::{help, parse};
 use clap::{Args, Command};
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 /// The width of a line in the Markdown files.
 const WIDTH: usize = 130;
+
+/// A flag is described once, under "Common flags", if at least this many commands have it.
+const MIN_COMMON_USES: usize = 4;
+
+/// A description of up to this many bytes is quicker to read again than to look up.
+const MAX_REPEATED_DESCRIPTION: usize = 60;
 
 const HEAD: &str = "\
 # Command reference
@@ -21,7 +28,9 @@ output uses the format of Headscale's development version (0.30). To get the for
 set `cli.json_as_of: 0.29`.
 
 Commands exit with 0 on success and 1 on any error, and print errors to standard error. Commands that ask for confirmation
-skip the prompt if you pass `--force`. In the flag tables, `int` and `uint` are integers. A `strings` flag takes a
+skip the prompt if you pass `--force`. A command's short form takes its target as an argument instead of a flag.
+
+Each flag is followed by the type of its value, if it has one. `int` and `uint` are integers. A `strings` flag takes a
 comma-separated list and can be repeated. A `stringArray` flag takes one value and can be repeated. A `node` or `user` flag
 takes [an ID, a name or an address](../guides/console.md#select-a-node-or-a-user).
 ";
@@ -55,16 +64,43 @@ fn pages(catalog: &Catalog) -> [(&'static str, String); 2] {
 
 fn commands(catalog: &Catalog) -> String {
     let root = parse::command(catalog, "quorumscale");
+    let common = common_flags(&root);
     let mut page = HEAD.to_owned();
-    page += &format!("\n## Global flags\n\n{}", flags(help::global_flags(&root)));
+    page += &format!("\n## Global flags\n\n{}", flags(&help::global_flags(&root)));
+    page += &format!("\n## Common flags\n\nThese flags apply to the commands that list them.\n\n{}", flags(&common));
     for command in root.get_subcommands() {
-        describe(catalog, &mut page, command, "", 2);
+        describe(catalog, &common, &mut page, command, "", 2);
     }
     page
 }
 
+/// Returns the flags whose long descriptions would otherwise be repeated under many commands.
+fn common_flags(root: &Command) -> Vec<help::Flag> {
+    let mut uses: BTreeMap<help::Flag, usize> = BTreeMap::new();
+    let mut pending: Vec<&Command> = root.get_subcommands().collect();
+    while let Some(command) = pending.pop() {
+        // Hidden commands have no description.
+        if help::about(command, WIDTH).is_none() {
+            continue;
+        }
+        pending.extend(command.get_subcommands());
+        for flag in help::own_flags(command) {
+            *uses.entry(flag).or_default() += 1;
+        }
+    }
+    uses.retain(|flag, count| *count >= MIN_COMMON_USES && flag.3.len() > MAX_REPEATED_DESCRIPTION);
+    uses.into_keys().collect()
+}
+
 /// Adds a command and its subcommands to the page.
-fn describe(catalog: &Catalog, page: &mut String, command: &Command, parent: &str, level: usize) {
+fn describe(
+    catalog: &Catalog,
+    common: &[help::Flag],
+    page: &mut String,
+    command: &Command,
+    parent: &str,
+    level: usize,
+) {
     // Hidden commands have no description.
     let Some(about) = help::about(command, WIDTH) else { return };
     let path = format!("{parent}{}", command.get_name());
@@ -76,29 +112,42 @@ fn describe(catalog: &Catalog, page: &mut String, command: &Command, parent: &st
     }
     if command.get_subcommands().next().is_none() {
         if let Some(arguments) = parse::operands::usage(&path.split(' ').collect::<Vec<_>>(), command) {
-            *page += &format!("\nThe target can also be an argument: `{path}{arguments}`.\n");
+            *page += &format!("\nShort form: `{path}{arguments}`.\n");
         }
-        let flags = flags(help::own_flags(command));
-        *page += &if flags.is_empty() { flags } else { format!("\n{flags}") };
         let examples: Vec<String> =
             catalog.examples_of(&path).map(|text| format!("    $ quorumscale {text}\n")).collect();
-        *page += &if examples.is_empty() { String::new() } else { format!("\nFor example:\n\n{}", examples.concat()) };
+        // The examples come first, because an indented block after a list would continue its last item.
+        for block in [examples.concat(), flags_of(command, common)] {
+            if !block.is_empty() {
+                *page += &format!("\n{block}");
+            }
+        }
     }
     for subcommand in command.get_subcommands() {
-        describe(catalog, page, subcommand, &format!("{path} "), (level + 1).min(4));
+        describe(catalog, common, page, subcommand, &format!("{path} "), (level + 1).min(4));
     }
 }
 
-fn flags(flags: Vec<help::Flag>) -> String {
-    if flags.is_empty() {
-        return String::new();
+/// Lists a command's flags, with a link in place of the descriptions of the common ones.
+fn flags_of(command: &Command, common: &[help::Flag]) -> String {
+    let (linked, described): (Vec<help::Flag>, Vec<help::Flag>) =
+        help::own_flags(command).into_iter().partition(|flag| common.contains(flag));
+    let mut list = flags(&described);
+    if !linked.is_empty() {
+        let names: Vec<String> = linked.iter().map(|flag| format!("`--{}`", flag.1)).collect();
+        list += &format!("- [Common flags](#common-flags): {}\n", names.join(", "));
     }
-    let row = |(short, long, kind, description): help::Flag| {
-        let short = short.map(|short| format!("`-{short}`, ")).unwrap_or_default();
-        format!("| {short}`--{long}` | {kind} | {} |\n", description.replace('|', "\\|"))
-    };
-    let rows: String = flags.into_iter().map(row).collect();
-    format!("| Flag | Value | Description |\n|---|---|---|\n{rows}")
+    list
+}
+
+fn flags(flags: &[help::Flag]) -> String {
+    flags.iter().map(list_item).collect()
+}
+
+fn list_item((short, long, kind, description): &help::Flag) -> String {
+    let short = short.map(|short| format!("`-{short}`, ")).unwrap_or_default();
+    let kind = if kind.is_empty() { String::new() } else { format!(" *{kind}*") };
+    format!("- {short}`--{long}`{kind}: {description}\n")
 }
 
 #[cfg(test)]
@@ -117,6 +166,19 @@ mod tests {
                  target/release/quorumscale generate reference docs/reference"
             );
         }
+    }
+
+    /// A command names a common flag without its description, so the name must identify it.
+    #[test]
+    fn common_flags_are_described_once() {
+        let page = commands(&CATALOG);
+        let common = common_flags(&parse::command(&CATALOG, "quorumscale"));
+        assert!(common.iter().any(|flag| flag.1 == "s3-endpoint"), "{common:?}");
+        for flag in &common {
+            assert_eq!(page.matches(list_item(flag).as_str()).count(), 1, "{flag:?}");
+            assert_eq!(common.iter().filter(|other| other.1 == flag.1).count(), 1, "{flag:?}");
+        }
+        assert!(page.lines().any(|line| line.starts_with("- [Common flags]") && line.contains("`--s3-endpoint`")));
     }
 
     #[test]

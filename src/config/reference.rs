@@ -21,8 +21,7 @@ validate the file. `config-example.yaml` is a commented example with every key.
 - Relative paths are resolved against the file's directory. Durations are written as `90s`, `15m` or `1h30m`.
 - Every secret can [come from a file](../guides/secrets.md): write `file:PATH` as its value.
 - Text files, including those that keys refer to, can be UTF-8, or UTF-16 with a byte order mark.
-- The **Origin** column shows whether a key comes from Headscale or is specific to Quorumscale. Headscale's keys have the
-  same meaning here.
+- Keys that are marked with † come from Headscale, and have the same meaning here.
 - Tailnet-wide settings can be stored in the cluster, where they override the file and the environment. See
   [Settings](../guides/settings.md). Each replica reads the other keys from its own file at startup.
 ";
@@ -41,12 +40,12 @@ pub fn reference() -> String {
 
 fn table(title: &str, settings: &[&Setting]) -> String {
     let rows: String = settings.iter().copied().map(row).collect();
-    format!("\n### {title}\n\n| Key | Type | Default | Origin | Description |\n|---|---|---|---|---|\n{rows}")
+    format!("\n### {title}\n\n| Key | Type | Default | Description |\n|---|---|---|---|\n{rows}")
 }
 
 fn row(setting: &Setting) -> String {
     let kind = match setting.kind {
-        Kind::Boolean => "true or false".into(),
+        Kind::Boolean => "boolean".into(),
         Kind::Number => setting.expected_number(),
         Kind::Duration | Kind::Expiry => "duration".into(),
         Kind::Choice(choices) => choices.join(" or "),
@@ -62,8 +61,8 @@ fn row(setting: &Setting) -> String {
         DefaultValue::Value(value) => format!("`{value}`"),
         DefaultValue::Derived(text) => text.to_owned(),
     };
-    let origin = if setting.is_in_headscale { "Headscale" } else { "Quorumscale" };
-    format!("| `{}` | {kind} | {default} | {origin} | {} |\n", setting.key, setting.description)
+    let origin = if setting.is_in_headscale { "†" } else { "" };
+    format!("| `{}`{origin} | {kind} | {default} | {} |\n", setting.key, setting.description)
 }
 
 /// Renders the Headscale keys that behave differently here.
