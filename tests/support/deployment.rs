@@ -78,7 +78,7 @@ impl Deployment {
 
     /// Runs HAProxy with the manual's configuration.
     fn start_balancer(&mut self) {
-        let (_, section) = include_str!("../../docs/guides/client-access.md").split_once("### HAProxy").unwrap();
+        let (_, section) = include_str!("../../docs/guides/proxies.md").split_once("### HAProxy").unwrap();
         let lines = section.lines().filter_map(|line| line.strip_prefix("    "));
         let config = (1..=3).fold(lines.collect::<Vec<_>>().join("\n"), |config, id| {
             config.replace(&format!("192.0.2.{id}:"), &format!("{}:", address_of(host_of(id))))
