@@ -294,8 +294,8 @@ unix_socket: quorumscale-data/quorumscale.sock
   # How often the records on disk are compared with those in memory to detect silent corruption. 0
   # disables the check.
   #scrub_interval: 10m
-  # The minimum free space on the disk of data_dir. Below it, the replica rejects writes and
-  # transfers leadership. 0 disables the check.
+  # The minimum free space on the disk of data_dir. Below it, the replica transfers leadership, or
+  # else accepts only essential writes, such as revocations. 0 disables the check.
   #disk_reserve: 64MiB
   # The disk sync time above which a leader transfers leadership to another replica. 0 disables the
   # check.

@@ -448,6 +448,7 @@ export interface components {
       client_access: components["schemas"]["ClientAccess"] | null;
       cluster_id: string;
       failures_tolerated: number;
+      forming?: string;
       generation?: number;
       has_apps?: boolean;
       has_earlier_format: boolean;
@@ -468,6 +469,7 @@ export interface components {
       rehearsal: boolean;
       removed?: number[];
       restricts_access: boolean;
+      revocations_accepted?: boolean;
       server_url: string;
       stranded: number;
       tailnet?: components["schemas"]["CurrentTailnet"];
@@ -1260,6 +1262,7 @@ export interface components {
       domain: string;
       source: string;
       useWithExitNode: boolean;
+      warning?: string;
     };
     NatType: "easy" | "portMapped" | "hard" | "unknown";
     NearMiss: {
@@ -2564,6 +2567,9 @@ export interface components {
       assets: components["schemas"]["UserAsset"][];
       isNamedInPolicy: boolean;
       lockKeys: string[];
+      precautions: {
+        [key: string]: string;
+      };
       taggedNodes: components["schemas"]["UserAsset"][];
       withoutCreator: components["schemas"]["UserAsset"][];
     };
