@@ -20,8 +20,8 @@ pub(super) fn explain_revocation(context: &mut Context<'_>, node: &Node) {
     }
 }
 
-/// Asks a person who has deleted or expired a node whether to expire the key too. Scripts retire nodes routinely, and
-/// need the key for the next ones.
+/// Offers to expire the key of a node that was deleted or expired. Scripts keep the key, because they retire nodes
+/// routinely and need it for the next ones.
 pub(super) async fn offer_expiry(context: &mut Context<'_>, node: &Node) -> Result<(), Error> {
     let Some(PreAuthKey { id, .. }) = of(node).filter(|_| context.can_ask()) else { return Ok(()) };
     let question = format!(

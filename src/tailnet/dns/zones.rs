@@ -206,7 +206,7 @@ mod tests {
         lookup::absolute(text).unwrap()
     }
 
-    /// Starts a server on a loopback address of its own. `fill` completes the response, which has the request's flags.
+    /// Starts a server on a random loopback address. `fill` completes the response, which has the request's flags.
     async fn serve(fill: impl Fn(&mut Message) + Send + 'static) -> Ipv4Addr {
         let ip = Ipv4Addr::new(127, rand::random_range(1..255), rand::random(), rand::random_range(1..255));
         let socket = UdpSocket::bind((ip, PORT)).await.unwrap();

@@ -5,7 +5,7 @@ pub const BACKUP_BUCKET: [&str; 2] = ["cluster.backup.s3.url", "cluster.backup.s
 /// The settings that name the mail server and its account.
 pub const MAIL_SERVER: [&str; 2] = ["smtp.username", "smtp.host"];
 /// The settings that can redirect email, including invitation links. Bounces go to the sender, and
-/// some services select the account by the password alone.
+/// some services use only the password to select the account.
 pub const MAIL: [&str; 10] = [
     "smtp.host",
     "smtp.port",

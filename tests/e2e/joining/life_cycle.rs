@@ -46,7 +46,7 @@ struct Tailnet {
 struct Machine<'a> {
     tailnet: &'a Tailnet,
     name: String,
-    /// The auth keys of Alice, and of Bob, who owns second profiles. A revocation affects them, so they are not shared.
+    /// Alice's auth key, and Bob's for second profiles. Machines don't share keys, because a revocation restricts them.
     keys: [String; 2],
     client: Tailscaled,
     is_on: bool,

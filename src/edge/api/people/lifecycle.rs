@@ -65,7 +65,8 @@ pub struct UserAssets {
     /// only if they are listed in `revoke`.
     #[serde(default)]
     pub without_creator: Vec<UserAsset>,
-    /// What happens to those that have a secret and are not revoked, by ID. The caller's own API key gets 14 days.
+    /// The effect on each of those credentials that has a secret and is not revoked, by ID. The caller's own API key
+    /// is suspended only after 14 days.
     #[serde(default)]
     pub precautions: BTreeMap<String, String>,
     /// The trusted tailnet lock keys on the user's nodes, which only a signing node can remove.

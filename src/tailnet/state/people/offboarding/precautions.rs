@@ -11,7 +11,7 @@ use crate::people::notice::{self, Doubt, Notice};
 use crate::people::suspension;
 use crate::{Issuer, Refused, UserId};
 
-/// What offboarding an admin does to a credential without a creator.
+/// The effect of offboarding an admin on a credential without a creator.
 #[derive(Clone, Copy, PartialEq, Eq, strum::Display)]
 pub enum Precaution {
     #[strum(to_string = "suspend until adopted")]
