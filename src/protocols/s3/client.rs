@@ -276,6 +276,8 @@ fn unreachable(reason: impl std::fmt::Display) -> Cause {
 /// Parses a listing. The parser requires Amazon's XML namespace, but Google uses another, and some services use none.
 fn parse_listing(xml: &str) -> Option<ListObjectsV2Response> {
     let (_attributes, content) = xml.split_once("<ListBucketResult")?.1.split_once('>')?;
+    // It would also refuse the whole listing because of one nonstandard time, which we don't need.
+    let content = content.replace("<LastModified>", "<Unused>").replace("</LastModified>", "</Unused>");
     ListObjectsV2::parse_response(&format!(
         r#"<ListBucketResult xmlns="http://s3.amazonaws.com/doc/2006-03-01/">{content}"#
     ))
@@ -294,5 +296,14 @@ mod tests {
             assert_eq!(parse_listing(&xml).unwrap().contents[0].key, "a");
         }
         assert!(parse_listing("<html></html>").is_none());
+    }
+
+    #[test]
+    fn listings_may_have_any_time_format() {
+        for time in ["2027-01-02T03:04:05.000Z", "2027-01-02T03:04:05", "Sat, 02 Jan 2027 03:04:05 GMT", ""] {
+            let object = format!("<Contents><Key>a</Key><LastModified>{time}</LastModified><Size>1</Size></Contents>");
+            let xml = format!("<ListBucketResult>{object}</ListBucketResult>");
+            assert_eq!(parse_listing(&xml).unwrap().contents[0].size, Some(1), "{time}");
+        }
     }
 }
