@@ -103,7 +103,11 @@ impl KeySet {
             keys: Vec<serde_json::Value>,
         }
         let set: Set = serde_json::from_slice(json)?;
-        let keys = set.keys.into_iter().take(Self::MAX_KEYS).filter_map(|key| serde_json::from_value(key).ok());
+        let keys = set.keys.into_iter().take(Self::MAX_KEYS).filter_map(|mut key: serde_json::Value| {
+            // Some issuers write the fields of other key types as null.
+            key.as_object_mut()?.retain(|_, value| !value.is_null());
+            serde_json::from_value::<Key>(key).ok()
+        });
         Ok(Self(keys.filter(|key: &Key| key.usage.as_deref().is_none_or(|usage| usage == "sig")).collect()))
     }
 
@@ -138,21 +142,37 @@ impl KeySet {
 
 impl Key {
     fn verifies(&self, algorithm: Algorithm, message: &[u8], signature: &[u8]) -> bool {
-        let number = |text: &str| BASE64.decode(text).unwrap_or_default();
         let with = |algorithm: &'static dyn VerificationAlgorithm, key: &[u8]| {
             UnparsedPublicKey::new(algorithm, key).verify(message, signature).is_ok()
         };
         match algorithm {
             Algorithm::Rsa(name) => {
-                let key = RsaPublicKeyComponents { n: number(&self.n), e: number(&self.e) };
+                let key = RsaPublicKeyComponents { n: number(&self.n, 0), e: number(&self.e, 0) };
                 key.verify(rsa(name), message, signature).is_ok()
             }
-            Algorithm::EcP256 => with(&signature::ECDSA_P256_SHA256_FIXED, &point(&number(&self.x), &number(&self.y))),
-            Algorithm::EcP384 => with(&signature::ECDSA_P384_SHA384_FIXED, &point(&number(&self.x), &number(&self.y))),
-            Algorithm::EcP521 => verify_p521(&number(&self.x), &number(&self.y), message, signature).is_ok(),
-            Algorithm::Ed25519 => with(&signature::ED25519, &number(&self.x)),
+            Algorithm::EcP256 => with(&signature::ECDSA_P256_SHA256_FIXED, &self.point(32)),
+            Algorithm::EcP384 => with(&signature::ECDSA_P384_SHA384_FIXED, &self.point(48)),
+            Algorithm::EcP521 => verify_p521(&self.point(66), message, signature).is_ok(),
+            Algorithm::Ed25519 => with(&signature::ED25519, &field_bytes(&self.x)),
         }
     }
+
+    /// Encodes an uncompressed point (SEC 1, section 2.3.3) whose coordinates have `size` bytes.
+    fn point(&self, size: usize) -> Vec<u8> {
+        [vec![4], number(&self.x, size), number(&self.y, size)].concat()
+    }
+}
+
+/// Decodes a field of a key, with or without Base64's padding.
+fn field_bytes(text: &str) -> Vec<u8> {
+    BASE64.decode(text.trim_end_matches('=')).unwrap_or_default()
+}
+
+/// Decodes a big-endian number, with only the leading zeros that it needs to have `size` bytes. Some issuers omit them,
+/// and Java's big integers add one for the sign.
+fn number(text: &str, size: usize) -> Vec<u8> {
+    let digits: Vec<u8> = field_bytes(text).into_iter().skip_while(|byte| *byte == 0).collect();
+    [vec![0; size.saturating_sub(digits.len())], digits].concat()
 }
 
 /// Returns the parameters of an RSA algorithm. All of them reject keys shorter than 2048 bits.
@@ -168,17 +188,10 @@ fn rsa(name: &str) -> &'static RsaParameters {
 }
 
 /// Verifies an ES512 signature, which `ring` doesn't support.
-fn verify_p521(x: &[u8], y: &[u8], message: &[u8], signature: &[u8]) -> Result<(), p521::ecdsa::Error> {
+fn verify_p521(point: &[u8], message: &[u8], signature: &[u8]) -> Result<(), p521::ecdsa::Error> {
     use p521::ecdsa::signature::Verifier;
     use p521::ecdsa::{Signature, VerifyingKey};
-    // Half of all coordinates start with a zero byte, which some issuers omit.
-    let padded = |number: &[u8]| [&vec![0; 66_usize.saturating_sub(number.len())], number].concat();
-    VerifyingKey::from_sec1_bytes(&point(&padded(x), &padded(y)))?.verify(message, &Signature::from_slice(signature)?)
-}
-
-/// Encodes an uncompressed point (SEC 1, section 2.3.3).
-fn point(x: &[u8], y: &[u8]) -> Vec<u8> {
-    [&[4], x, y].concat()
+    VerifyingKey::from_sec1_bytes(point)?.verify(message, &Signature::from_slice(signature)?)
 }
 
 #[cfg(test)]
@@ -207,6 +220,23 @@ mod tests {
             let altered = format!("{header}.{}.{signature}", BASE64.encode(br#"{"sub":"8"}"#));
             assert_eq!(keys.verify(&altered, |_| true), Err(TokenError::Signature), "{name}");
             assert_eq!(keys.verify(&format!("{signed}."), |_| true), Err(TokenError::Signature), "{name}");
+        }
+    }
+
+    #[test]
+    fn keys_may_have_sign_bytes_padding_and_null_fields() {
+        let (_, mut vectors) = vectors();
+        for key in vectors["keys"].as_array_mut().unwrap() {
+            let sign: Vec<u8> = if key["kty"] == "OKP" { Vec::new() } else { vec![0] };
+            for field in ["n", "e", "x", "y"] {
+                let bytes = key[field].as_str().map(|text| [sign.clone(), field_bytes(text)].concat());
+                let text = bytes.map(|bytes| base64::engine::general_purpose::URL_SAFE.encode(bytes));
+                key[field] = serde_json::json!(text);
+            }
+        }
+        let keys = KeySet::parse(vectors.to_string().as_bytes()).unwrap();
+        for (name, token) in vectors["tokens"].as_object().unwrap() {
+            assert_eq!(keys.verify(token.as_str().unwrap(), |_| true).unwrap(), br#"{"sub":"7"}"#, "{name}");
         }
     }
 
