@@ -131,7 +131,7 @@ impl Claims {
         let token: Token = serde_json::from_slice(content).map_err(|e| ClaimError::Form(e.to_string()))?;
         let RegisteredClaims { issuer, audience, expiry } =
             RegisteredClaims::validate(content, expected.issuer, expected.client_id, expected.now)?;
-        if token.azp.as_ref().is_some_and(|client| client != expected.client_id) {
+        if token.azp.as_ref().is_some_and(|client| !client.is_empty() && client != expected.client_id) {
             return Err(ClaimError::Audience(audience.join(" ")));
         }
         if expected

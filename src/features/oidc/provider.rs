@@ -64,8 +64,9 @@ pub struct Metadata {
     userinfo_endpoint: Option<Uri>,
     #[serde(deserialize_with = "url")]
     jwks_uri: Uri,
+    /// A list, but some providers send a single name.
     #[serde(default)]
-    token_endpoint_auth_methods_supported: Vec<String>,
+    token_endpoint_auth_methods_supported: serde_json::Value,
     #[serde(default)]
     id_token_signing_alg_values_supported: Vec<String>,
     /// Parsed leniently, because logins work without it.
@@ -79,6 +80,13 @@ pub struct Metadata {
 }
 
 impl Metadata {
+    /// Treats null and empty fields as missing. Providers send them for features that they lack.
+    fn parse(document: &[u8]) -> Result<Self, serde_json::Error> {
+        let mut fields: serde_json::Map<String, serde_json::Value> = serde_json::from_slice(document)?;
+        fields.retain(|_, value| !value.is_null() && value.as_str() != Some(""));
+        serde_json::from_value(serde_json::Value::Object(fields))
+    }
+
     pub(super) fn offers_s256(&self) -> bool {
         self.code_challenge_methods_supported.as_array().is_some_and(|methods| methods.iter().any(|it| it == "S256"))
     }
@@ -299,7 +307,7 @@ impl Provider {
     async fn discover(&self) -> Result<(), ProviderError> {
         let bad_response = |reason: String| ProviderError::BadResponse { endpoint: DISCOVERY, reason };
         let Discovery { document, .. } = discover(&self.http, &self.issuer).await?;
-        let metadata: Metadata = serde_json::from_slice(&document).map_err(|e| bad_response(e.to_string()))?;
+        let metadata = Metadata::parse(&document).map_err(|e| bad_response(e.to_string()))?;
         if self.issuer.starts_with("https://") && metadata.token_endpoint.scheme_str() != Some("https") {
             return Err(bad_response("token_endpoint must use HTTPS".into()));
         }
@@ -468,8 +476,8 @@ impl Metadata {
     /// Returns true if the client should try HTTP Basic authentication, which is the default (Discovery, section 3).
     fn supports_basic_auth(&self) -> bool {
         let methods = &self.token_endpoint_auth_methods_supported;
-        methods.is_empty()
-            || methods.iter().any(|method| method == "client_secret_basic")
+        let methods = methods.as_array().map_or(std::slice::from_ref(methods), Vec::as_slice);
+        methods.iter().any(|method| method == "client_secret_basic")
             || !methods.iter().any(|method| method == "client_secret_post")
     }
 
@@ -564,6 +572,31 @@ fn some_url<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Uri>, D
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn optional_metadata_may_be_null_or_empty() {
+        let parse = |field: &str, value: serde_json::Value| {
+            let url = "https://id.example.com/a";
+            let mut document =
+                serde_json::json!({ "authorization_endpoint": url, "token_endpoint": url, "jwks_uri": url });
+            document[field] = value;
+            Metadata::parse(document.to_string().as_bytes())
+        };
+        for field in [
+            "userinfo_endpoint",
+            "token_endpoint_auth_methods_supported",
+            "id_token_signing_alg_values_supported",
+            "authorization_response_iss_parameter_supported",
+        ] {
+            for value in [serde_json::Value::Null, serde_json::json!("")] {
+                let metadata = parse(field, value).unwrap();
+                assert!(metadata.supports_basic_auth() && metadata.signs_with("RS256"), "{field}");
+            }
+        }
+        let single = parse("token_endpoint_auth_methods_supported", serde_json::json!("client_secret_post"));
+        assert!(!single.unwrap().supports_basic_auth());
+        assert!(parse("token_endpoint", serde_json::Value::Null).is_err());
+    }
 
     #[test]
     fn provider_errors_are_one_bounded_line() {

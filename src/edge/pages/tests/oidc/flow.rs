@@ -92,6 +92,7 @@ async fn invalid_id_token_is_rejected() {
     assert_eq!(world.cluster.view().users().count(), 0);
     let several = profile(json!({ "aud": ["another", CLIENT], "azp": CLIENT }));
     assert_eq!(world.callback_with(several, |token| token).await.status, 200);
+    assert_eq!(world.callback_with(profile(json!({ "azp": "" })), |token| token).await.status, 200);
 }
 
 #[tokio::test]
