@@ -468,7 +468,14 @@ impl Provider {
         if !reply.status.is_success() {
             return Err(ProviderError::status(USER_INFO, url, &reply));
         }
-        Ok(claims.add_user_info(&reply.body, client.groups_claim)?)
+        // A provider can be configured to sign the response (OpenID Connect Core, section 5.3.2).
+        let content = if reply.body.starts_with(b"ey") {
+            let token = String::from_utf8_lossy(&reply.body).trim().to_owned();
+            self.verify(metadata, &token).boxed().await?
+        } else {
+            reply.body.to_vec()
+        };
+        Ok(claims.add_user_info(&content, client.groups_claim)?)
     }
 }
 

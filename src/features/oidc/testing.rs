@@ -44,7 +44,7 @@ struct Inner {
     key: EcdsaKeyPair,
     key_id: String,
     codes: BTreeMap<String, Code>,
-    /// The UserInfo response. With `None`, it contains only the subject.
+    /// The UserInfo response. With `None`, it contains only the subject. A string is sent as a JWT.
     user_info: Option<Result<Value, StatusCode>>,
     /// The subject of the most recent login.
     subject: Value,
@@ -427,6 +427,7 @@ async fn user_info(State(shared): State<Arc<Shared>>, headers: HeaderMap) -> Res
     match &inner.user_info {
         None if refreshed.is_empty() => Json(json!({ "sub": inner.subject })).into_response(),
         None => Json(json!({ "sub": refreshed.trim() })).into_response(),
+        Some(Ok(Value::String(token))) => ([("content-type", "application/jwt")], token.clone()).into_response(),
         Some(Ok(info)) => Json(info).into_response(),
         Some(Err(status)) => {
             let sent = headers["authorization"].to_str().unwrap();

@@ -76,6 +76,18 @@ async fn userinfo_overrides_id_token_claims() {
 }
 
 #[tokio::test]
+async fn signed_userinfo_is_verified_and_used() {
+    let world = World::new().await;
+    let token = world.fake.workload_token(&json!({ "sub": "carol", "name": "Carol C." }));
+    let unsigned = format!("{}.", token.rsplit_once('.').unwrap().0);
+    for (info, expected) in [(unsigned, "The carol"), (token, "Carol C.")] {
+        world.fake.says_of_users(json!(info));
+        world.log_in(&world.start_login("laptop", &[]).await, world.fake.person("carol")).await;
+        assert_eq!(&*world.user("carol").unwrap().display_name, expected);
+    }
+}
+
+#[tokio::test]
 async fn userinfo_failure_creates_no_partial_user() {
     let world = World::new().await;
     let mut nameless = world.fake.person("carol");
