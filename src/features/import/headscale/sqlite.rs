@@ -84,8 +84,14 @@ fn is_open_in_headscale(database: File) -> bool {
     holders.extend(first.map(|pid| pid.as_raw_nonzero().get().unsigned_abs()));
     // This program may have been installed under Headscale's name.
     holders.into_iter().filter(|pid| *pid != std::process::id()).any(|pid| {
-        std::fs::read_to_string(format!("/proc/{pid}/comm")).is_ok_and(|name| name.trim_end() == "headscale")
+        std::fs::read_to_string(format!("/proc/{pid}/comm")).is_ok_and(|name| is_headscale_name(name.trim_end()))
     })
+}
+
+/// A downloaded release has its version in its name, unlike a program such as `headscale-backup`.
+fn is_headscale_name(process: &str) -> bool {
+    let Some(rest) = process.strip_prefix("headscale") else { return false };
+    rest.is_empty() || rest.trim_start_matches(['_', '-', '.', 'v']).starts_with(|c: char| c.is_ascii_digit())
 }
 
 /// Returns the processes that `/proc/locks` lists for a file. The device is ignored, because Btrfs and overlays report
@@ -199,5 +205,20 @@ fn value(value: ValueRef<'_>) -> Value {
         ValueRef::Integer(number) => Value::Number(number),
         ValueRef::Real(number) => Value::Bytes(number.to_string().into()),
         ValueRef::Text(bytes) | ValueRef::Blob(bytes) => Value::Bytes(bytes.to_vec()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::is_headscale_name;
+
+    #[test]
+    fn headscale_may_have_a_version_in_its_name() {
+        for name in ["headscale", "headscale_0.28.", "headscale-v0.29"] {
+            assert!(is_headscale_name(name), "{name}");
+        }
+        for name in ["litestream", "headscale-backu", "headscale-viewe"] {
+            assert!(!is_headscale_name(name), "{name}");
+        }
     }
 }
