@@ -605,6 +605,25 @@ mod tests {
         assert!(parse("token_endpoint", serde_json::Value::Null).is_err());
     }
 
+    #[tokio::test]
+    async fn discovery_follows_a_few_redirects() {
+        use axum::response::Redirect;
+        use axum::routing::get;
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let url = format!("http://{}", listener.local_addr().unwrap());
+        let document =
+            serde_json::json!({ "issuer": url, "authorization_endpoint": url, "token_endpoint": url, "jwks_uri": url });
+        let router = axum::Router::new()
+            .route("/.well-known/openid-configuration", get(async || Redirect::permanent("/index.php/metadata")))
+            .route("/index.php/metadata", get(move || std::future::ready(document.to_string())))
+            .fallback(async || Redirect::permanent("/again"));
+        tokio::spawn(async move { axum::serve(listener, router).await.unwrap() });
+        let provider = |issuer: &str| Provider::with_clients(issuer, |limits| HttpClient::new(limits).without_proxy());
+        provider(&url).discover().await.unwrap();
+        let endless = provider(&format!("{url}/loop")).discover().await;
+        assert!(matches!(endless, Err(ProviderError::Unreachable(_))), "{endless:?}");
+    }
+
     #[test]
     fn provider_errors_are_one_bounded_line() {
         let forged = format!("a\nINFO forged\u{2028}{}", "x".repeat(100_000));

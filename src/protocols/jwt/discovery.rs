@@ -3,12 +3,14 @@
 use crate::{KeySet, excerpt};
 use bytes::Bytes;
 use http::Uri;
-use quorumscale_util::http_client::{HttpClient, HttpError, HttpRequest, Refusal, holds};
+use quorumscale_util::http_client::{HttpClient, HttpError, HttpRequest, HttpResponse, Refusal, holds};
 use serde::{Deserialize, Deserializer};
 use std::sync::Arc;
 
 /// The location of the metadata, relative to the issuer's URL.
 pub const PATH: &str = "/.well-known/openid-configuration";
+
+const MAX_REDIRECTS: usize = 3;
 
 /// An issuer's metadata, whose `issuer` field has been checked.
 pub struct Discovery {
@@ -77,13 +79,56 @@ async fn get(http: &HttpClient, endpoint: &'static str, url: &Uri) -> Result<Byt
     let refused = |refusal| FetchError::Status { endpoint, url: url.to_string(), refusal };
     let service = (http.scope(), url);
     holds::check(service).map_err(refused)?;
-    let reply = http.ask(HttpRequest { url, authorization: None, form: None }).await?;
+    let reply = follow(http, url.clone()).await?;
     if !reply.status.is_success() {
         return Err(refused(holds::record(service, reply.refusal())));
     }
     Ok(reply.body)
 }
 
+/// Follows redirects within the server. Nextcloud's metadata is behind one, and the issuer cannot be set to its target.
+async fn follow(http: &HttpClient, mut url: Uri) -> Result<HttpResponse, HttpError> {
+    let mut redirects = 0;
+    loop {
+        let reply = http.ask(HttpRequest { url: &url, authorization: None, form: None }).await;
+        let next = reply.as_ref().err().and_then(HttpError::redirect).and_then(|to| on_same_server(&url, to));
+        match next {
+            Some(next) if redirects < MAX_REDIRECTS => url = next,
+            _ => return reply,
+        }
+        redirects += 1;
+    }
+}
+
+/// Resolves a location, unless it has another scheme, host or port.
+fn on_same_server(url: &Uri, location: &str) -> Option<Uri> {
+    let origin = format!("{}://{}", url.scheme_str()?, url.authority()?);
+    let path = location.strip_prefix(origin.as_str()).unwrap_or(location);
+    if path.starts_with('/') && !path.starts_with("//") { format!("{origin}{path}").parse().ok() } else { None }
+}
+
 fn malformed(endpoint: &'static str, error: serde_json::Error) -> FetchError {
     FetchError::Malformed { endpoint, error: Arc::new(error) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn redirects_stay_on_the_server() {
+        let url = Uri::from_static("https://id.example/a");
+        for location in ["/b?c", "https://id.example/b?c"] {
+            assert_eq!(on_same_server(&url, location), Some(Uri::from_static("https://id.example/b?c")));
+        }
+        for location in [
+            "http://id.example/b",
+            "https://id.example:8443/b",
+            "https://id.example.test/b",
+            "https://id.example@other.example/b",
+            "//other.example/b",
+        ] {
+            assert_eq!(on_same_server(&url, location), None, "{location}");
+        }
+    }
 }

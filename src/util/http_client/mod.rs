@@ -11,6 +11,7 @@ use crate::outbound::failures::{Attempt, Protocol};
 use crate::outbound::gate::{self, HeldBack};
 use crate::outbound::probe::PADDING;
 use crate::outbound::{Outbound, RestrictedAddress};
+use crate::sensitive::Sensitive;
 use crate::tls::{self, TrustError, TrustStore};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
@@ -178,7 +179,7 @@ pub enum RequestError {
         "the server returned {status} with location {:?}: redirects are not followed, so use that URL directly",
         location.as_deref().unwrap_or("(none)")
     )]
-    Redirect { status: StatusCode, location: Option<String> },
+    Redirect { status: StatusCode, location: Option<String>, exact_location: Option<Sensitive<String>> },
     /// The body exceeded the limit, or the connection failed before it was complete.
     #[error("reading the response (at most {limit} bytes): {error}")]
     Body { limit: usize, error: Box<dyn std::error::Error + Send + Sync> },
@@ -325,8 +326,13 @@ impl HttpClient {
         let (status, limit) = (response.status(), self.limits.body);
         if status.is_redirection() {
             let location = response.headers().get(header::LOCATION).and_then(|value| value.to_str().ok());
+            let exact_location = location.map(|text| Sensitive::new(text.to_owned()));
             // A redirect to HTTPS or to another host usually repeats the request's token.
-            return Err(RequestError::Redirect { status, location: location.map(crate::redact::endpoint) });
+            return Err(RequestError::Redirect {
+                status,
+                location: location.map(crate::redact::endpoint),
+                exact_location,
+            });
         }
         let (head, body) = response.into_parts();
         let body = Limited::new(body, limit).collect().await;
@@ -474,6 +480,12 @@ impl StreamingResponse {
 }
 
 impl HttpError {
+    /// Returns the location if the response was a redirect. It can contain secrets.
+    pub fn redirect(&self) -> Option<&str> {
+        let RequestError::Redirect { exact_location: Some(location), .. } = &*self.reason else { return None };
+        Some(location.as_str())
+    }
+
     fn at(url: &Uri, reason: RequestError) -> Self {
         let host = url.authority().and_then(|authority| authority.as_str().rsplit('@').next());
         Self { host: host.unwrap_or_default().into(), reason: Arc::new(reason) }

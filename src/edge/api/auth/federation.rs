@@ -6,8 +6,8 @@
 //!
 //! Every replica must be able to reach the issuer. A replica caches the issuer's keys in memory for an hour, and keeps
 //! using them for up to 24 hours if the issuer is down. A token with an unknown key triggers a new fetch, at most every
-//! 10 seconds. Redirects are not followed, and loopback and link-local addresses must be allowed explicitly. Plain HTTP
-//! is accepted only for a loopback address.
+//! 10 seconds. Redirects must stay on the server, and loopback and link-local addresses must be allowed explicitly. Plain
+//! HTTP is accepted only for a loopback address.
 
 #[cfg(test)]
 mod tests;
