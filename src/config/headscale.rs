@@ -88,8 +88,27 @@ pub struct HeadscalePostgres {
     pub name: String,
     pub user: String,
     pub password: Sensitive<String>,
-    /// Whether TLS is required.
-    pub tls: bool,
+    pub tls: PostgresTls,
+}
+
+/// Whether a connection to PostgreSQL uses TLS.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum PostgresTls {
+    Disabled,
+    /// The server decides.
+    Preferred,
+    Required,
+}
+
+impl PostgresTls {
+    /// Parses a libpq SSL mode, or a boolean in one of Go's spellings. True selects libpq's default, which is `prefer`.
+    fn parse(text: &str) -> Self {
+        match text.to_ascii_lowercase().as_str() {
+            "disable" | "false" | "f" | "0" => Self::Disabled,
+            "" | "allow" | "prefer" | "true" | "t" | "1" => Self::Preferred,
+            _ => Self::Required,
+        }
+    }
 }
 
 /// Loads a Headscale configuration file. Ignores environment variables, since ours are not Headscale's.
@@ -188,8 +207,7 @@ fn postgres(reader: &mut Reader) -> HeadscalePostgres {
         name: text("name"),
         user: text("user"),
         password: password(text("pass"), &directory),
-        // Either a boolean or a libpq SSL mode.
-        tls: matches!(text("ssl").as_str(), "true" | "require" | "verify-ca" | "verify-full"),
+        tls: PostgresTls::parse(&text("ssl")),
     }
 }
 
@@ -200,5 +218,23 @@ fn password(text: String, directory: &Path) -> Sensitive<String> {
     match text.strip_prefix("file:").map(|path| text_file::read(&directory.join(path)).unwrap_or_default()) {
         Some(content) => Sensitive::new(Sensitive::new(content).trim().to_owned()),
         None => text,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::PostgresTls;
+
+    #[test]
+    fn ssl_is_a_boolean_or_a_mode() {
+        for text in ["disable", "false", "False", "F", "0"] {
+            assert_eq!(PostgresTls::parse(text), PostgresTls::Disabled, "{text}");
+        }
+        for text in ["", "allow", "prefer", "true", "True", "t", "1"] {
+            assert_eq!(PostgresTls::parse(text), PostgresTls::Preferred, "{text}");
+        }
+        for text in ["require", "verify-ca", "verify-full", "verify_full"] {
+            assert_eq!(PostgresTls::parse(text), PostgresTls::Required, "{text}");
+        }
     }
 }

@@ -45,7 +45,7 @@ pub use build::own_region;
 pub use example::example;
 pub use funnel::{FunnelConfig, FunnelLimits, FunnelListener, FunnelPort};
 pub use headscale::{
-    HeadscaleConfig, HeadscaleDatabase, HeadscalePolicy, HeadscalePostgres, Predecessor, load_headscale,
+    HeadscaleConfig, HeadscaleDatabase, HeadscalePolicy, HeadscalePostgres, PostgresTls, Predecessor, load_headscale,
 };
 pub use load::{ClientConfig, Environment, LoadError, LoadedConfig, Notice, load, load_client};
 pub use new_replica::{NewReplica, shared};

@@ -100,6 +100,17 @@ async fn postgres_import_matches_sqlite() {
 
     let refused = cluster.fails(1, &refs(&import(&sqlite_config, &["--db", &url("hunter2", "")])));
     assert!(refused.contains("password") && !refused.contains("hunter2"), "{refused}");
+
+    // Optional TLS adapts to a server that requires or refuses it.
+    for kind in ["hostssl", "hostnossl"] {
+        let rules = format!("local all all scram-sha-256\n{kind} all all all scram-sha-256\n");
+        std::fs::write(server.socket().join("pg_hba.conf"), rules).expect("a file");
+        server.psql("SELECT pg_reload_conf(), pg_sleep(0.5)").expect("a reload");
+        for mode in ["", "?sslmode=allow", "?sslmode=prefer"] {
+            let command = import(&sqlite_config, &["--db", &url(postgres::PASSWORD, mode)]);
+            assert_eq!(cluster.json(1, &refs(&command))["result"], same, "{kind} {mode}");
+        }
+    }
 }
 
 fn refs(words: &[String]) -> Vec<&str> {

@@ -7,6 +7,7 @@ mod refusal;
 #[cfg(test)]
 mod tests;
 
+use crate::certificate_verifier::CertificateVerifier;
 use crate::outbound::failures::{Attempt, Protocol};
 use crate::outbound::gate::{self, HeldBack};
 use crate::outbound::probe::PADDING;
@@ -95,6 +96,13 @@ impl ClientTls {
         let config = Arc::new(roots.client_config());
         if problems.is_empty() { self.0.get_or_init(|| config).clone() } else { config }
     }
+}
+
+/// Starts TLS with any certificate, which only stops eavesdroppers. Use it only where plain text would be accepted too.
+pub async fn start_unverified_tls(host: &str, stream: Box<dyn Stream>) -> Result<Box<dyn Stream>, RequestError> {
+    let verifier = Arc::new(CertificateVerifier::new(&tls::provider(), |_, _| Ok(())));
+    let client = ClientTls(Arc::new(OnceLock::from(Arc::new(tls::client_config(verifier)))));
+    client.start(host, stream, &[]).await
 }
 
 /// Per-request limits.

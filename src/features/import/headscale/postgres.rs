@@ -3,7 +3,7 @@
 use super::database::{DatabaseError, Snapshot, TABLES, Table};
 use super::postgres_connection::{Failure, connect};
 use super::row::Value;
-use quorumscale_config::HeadscalePostgres;
+use quorumscale_config::{HeadscalePostgres, PostgresTls};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio_postgres::config::{Host, SslMode};
@@ -31,8 +31,10 @@ pub fn is_url(text: &str) -> bool {
 
 /// Parses a PostgreSQL connection URL.
 pub fn of_url(url: &str) -> Result<Config, DatabaseError> {
-    // Certificates are always verified, so these modes are the same as `require`.
+    // `require` verifies the certificate here, so these modes are the same.
     let url = url.replace("sslmode=verify-full", "sslmode=require").replace("sslmode=verify-ca", "sslmode=require");
+    // These modes differ only in the order of their attempts.
+    let url = url.replace("sslmode=allow", "sslmode=prefer");
     let server: Config = url.parse().map_err(|error: Error| DatabaseError::Postgres {
         // The URL may contain a password, so it is not shown.
         origin: "the PostgreSQL URL".into(),
@@ -45,7 +47,11 @@ pub fn of_url(url: &str) -> Result<Config, DatabaseError> {
 pub fn of_config(access: &HeadscalePostgres) -> Result<Config, DatabaseError> {
     let mut server = Config::new();
     server.host(&access.host).user(&access.user).dbname(&access.name);
-    server.ssl_mode(if access.tls { SslMode::Require } else { SslMode::Disable });
+    server.ssl_mode(match access.tls {
+        PostgresTls::Disabled => SslMode::Disable,
+        PostgresTls::Preferred => SslMode::Prefer,
+        PostgresTls::Required => SslMode::Require,
+    });
     if let Some(port) = access.port {
         server.port(port);
     }
@@ -161,8 +167,8 @@ fn explain(error: &dyn std::error::Error) -> String {
         cause = error.source();
     }
     let remedies = [
-        ("no encryption", "the server requires TLS: add ?sslmode=require to the URL"),
-        ("does not support TLS", "add ?sslmode=disable to the URL"),
+        ("no encryption", "if the server requires TLS, set database.postgres.ssl or the URL's sslmode to prefer"),
+        ("does not support TLS", "set database.postgres.ssl or the URL's sslmode to disable"),
         ("certificate", "set SSL_CERT_FILE to the server's CA certificate"),
         ("lookup address", "use a hostname that this machine can resolve: --db postgres://USER:PASSWORD@HOST/DATABASE"),
         ("error connecting", "use an address that this machine can reach: --db postgres://USER:PASSWORD@HOST/DATABASE"),

@@ -8,6 +8,7 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio_postgres::config::{Host, SslMode};
+use tokio_postgres::error::SqlState;
 use tokio_postgres::tls::{ChannelBinding, TlsConnect, TlsStream};
 use tokio_postgres::{Client, Config};
 
@@ -20,17 +21,32 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 pub async fn connect(server: &Config) -> Result<Client, Failure> {
     let (mut server, mut result) = (server.clone(), Err("the URL has no host".into()));
     server.application_name("quorumscale import");
-    if server.get_ssl_mode() != SslMode::Require {
-        server.ssl_mode(SslMode::Disable);
-    }
     for index in 0..server.get_hosts().len().max(server.get_hostaddrs().len()) {
-        let attempt = tokio::time::timeout(TIMEOUT, connect_to(&server, index)).await;
+        let attempt = tokio::time::timeout(TIMEOUT, negotiate(server.clone(), index)).await;
         result = attempt.unwrap_or_else(|_| Err("error connecting: timed out".into()));
         if result.is_ok() {
             break;
         }
     }
     result
+}
+
+/// Follows libpq: a Unix socket has no TLS, and `prefer` tries again without TLS.
+async fn negotiate(mut server: Config, index: usize) -> Result<Client, Failure> {
+    if matches!(server.get_hosts().get(index), Some(Host::Unix(_))) && server.get_hostaddrs().is_empty() {
+        server.ssl_mode(SslMode::Disable);
+    }
+    let error = match connect_to(&server, index).await {
+        Ok(client) => return Ok(client),
+        Err(error) => error,
+    };
+    let may_be_about_tls =
+        error.downcast_ref::<tokio_postgres::Error>().is_some_and(|it| it.code() != Some(&SqlState::INVALID_PASSWORD));
+    if server.get_ssl_mode() != SslMode::Prefer || !may_be_about_tls {
+        return Err(error);
+    }
+    server.ssl_mode(SslMode::Disable);
+    connect_to(&server, index).await.or(Err(error))
 }
 
 async fn connect_to(server: &Config, index: usize) -> Result<Client, Failure> {
@@ -47,14 +63,19 @@ async fn connect_to(server: &Config, index: usize) -> Result<Client, Failure> {
             .await
             .map(|it| Stream(Box::new(it))),
     };
-    let (client, connection) = server.connect_raw(stream.map_err(|error| format!("error {error}"))?, Tls(name)).await?;
+    let tls = Tls { name, is_required: server.get_ssl_mode() == SslMode::Require };
+    let (client, connection) = server.connect_raw(stream.map_err(|error| format!("error {error}"))?, tls).await?;
     // This task exits when the client is dropped. Connection errors also surface through the client's requests.
     tokio::spawn(connection);
     Ok(client)
 }
 
-/// Has the name that the certificate must be valid for.
-struct Tls(String);
+struct Tls {
+    /// The name that the certificate must be valid for.
+    name: String,
+    /// Optional TLS accepts any certificate, because the alternative is no encryption at all.
+    is_required: bool,
+}
 
 struct Stream(Box<dyn http_client::Stream>);
 
@@ -64,12 +85,18 @@ impl TlsConnect<Stream> for Tls {
     type Future = Pin<Box<dyn Future<Output = Result<Stream, RequestError>> + Send>>;
 
     fn connect(self, stream: Stream) -> Self::Future {
-        Box::pin(async move { Outbound::for_operators().start_tls(&self.0, stream.0).await.map(Stream) })
+        Box::pin(async move {
+            if self.is_required {
+                Outbound::for_operators().start_tls(&self.name, stream.0).await.map(Stream)
+            } else {
+                http_client::start_unverified_tls(&self.name, stream.0).await.map(Stream)
+            }
+        })
     }
 }
 
 impl TlsStream for Stream {
-    /// Disables channel binding. Certificate verification already rules out a man in the middle.
+    /// Disables channel binding. Where TLS is required, the certificate already rules out a man in the middle.
     fn channel_binding(&self) -> ChannelBinding {
         ChannelBinding::none()
     }
