@@ -50,11 +50,26 @@ pub fn deserialize<T: DeserializeOwned>(text: &str) -> Result<T, Error> {
         // Aliases count each time that they are used, so a small document cannot expand to a large one.
         budget: serde_saphyr::budget! { max_total_scalar_bytes: text.len() + (256 << 10) },
     };
-    serde_saphyr::from_str_with_options(text, options).map_err(|error| Error {
+    serde_saphyr::from_str_with_options(without_empty_documents(text), options).map_err(|error| Error {
         // The default messages are aimed at programmers and suggest parser options.
         message: error.render_with_formatter(&serde_saphyr::UserMessageFormatter),
         position: error.location().map(|at| (at.line(), at.column())),
     })
+}
+
+/// Removes the empty documents at the end of a file. Templates often leave a `---` there.
+fn without_empty_documents(text: &str) -> &str {
+    let line_ends: &[char] = &['\n', '\r'];
+    let (mut line_start, mut end) = (text.len(), text.len());
+    for line in text.split_inclusive(line_ends).rev() {
+        line_start -= line.len();
+        match line.split('#').next().unwrap_or_default().trim_end() {
+            "---" => end = line_start,
+            "" | "..." => {}
+            _ => return &text[..end],
+        }
+    }
+    text
 }
 
 /// Parses a non-negative integer in any of YAML's spellings, such as `0x10` or `16.0`.
@@ -185,6 +200,17 @@ mod tests {
         let parsed = parse("[7, -1, 1.5, true, '7', no, ~, !!int 8, !!str 9]").unwrap().into_json();
         assert_eq!(parsed, json!([7, -1, 1.5, true, "7", "no", null, 8, "9"]));
         assert_eq!(parse("# nothing\n").unwrap(), Node::Null);
+    }
+
+    #[test]
+    fn empty_documents_at_the_end_are_ignored() {
+        for end in ["---", "---\n", "--- # end\r\n\r\n# b: 2\r\n", "---\n...\n---\n"] {
+            let parsed = parse(&format!("---\na: |\n  ---\n  # text\n{end}")).unwrap();
+            assert_eq!(parsed.into_json(), json!({"a": "---\n# text\n"}), "{end:?}");
+        }
+        for text in ["a: 1\n---\nb: 2\n---\n", "a: 1\n--- b\n"] {
+            assert!(parse(text).is_err(), "{text:?}");
+        }
     }
 
     #[test]
