@@ -9,12 +9,26 @@ pub enum GrantError {
     /// The provider rejected the grant, or this server's client credentials.
     #[error("{0}")]
     Rejected(ErrorResponse),
-    #[error("the response is not a JSON object with tokens")]
+    #[error("the response is not a JSON object or a form with tokens")]
     MalformedResponse,
     #[error("the response has no ID token")]
     MissingIdToken,
     #[error("the response has no ID token, and UserInfo is not available")]
     MissingClaims,
+}
+
+/// Parses a response of the token endpoint, which some providers encode as a form. Returns null if it is malformed.
+pub(super) fn response_fields(body: &[u8]) -> serde_json::Value {
+    if let Ok(fields) = serde_json::from_slice::<serde_json::Value>(body) {
+        return fields;
+    }
+    let form = body.trim_ascii();
+    // A proxy's error page can have a link with parameters.
+    if !form.contains(&b'=') || !form.iter().all(|byte| byte.is_ascii_graphic() && !b"<{".contains(byte)) {
+        return serde_json::Value::Null;
+    }
+    let fields = form_urlencoded::parse(form).into_owned();
+    serde_json::Value::Object(fields.map(|(name, value)| (name, serde_json::Value::String(value))).collect())
 }
 
 /// An error response (RFC 6749, section 5.2).
@@ -27,7 +41,7 @@ pub struct ErrorResponse {
 
 impl ErrorResponse {
     pub(super) fn new(body: &[u8], refusal: Refusal) -> Self {
-        let body: serde_json::Value = serde_json::from_slice(body).unwrap_or_default();
+        let body = response_fields(body);
         let [error, description] =
             ["error", "error_description"].map(|key| body[key].as_str().unwrap_or_default().trim());
         let code = if error.is_empty() { description } else { error };
@@ -94,6 +108,8 @@ mod tests {
             (r#"{"error": "invalid_client", "error_description": "invalid_grant"}"#, false),
             (r#"{"error": "invalid_grant", "error_description": null}"#, true),
             ("invalid_grant", false),
+            ("error=invalid_grant&error_description=too+old", true),
+            ("<a href=/?a&error=invalid_grant>", false),
         ] {
             assert_eq!(ErrorResponse::new(body.as_bytes(), Refusal::default()).is_invalid_grant(), expected, "{body}");
         }

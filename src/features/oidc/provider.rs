@@ -2,13 +2,13 @@
 
 use super::claims::{ClaimError, Claims, ExpectedClaims};
 use super::excerpt;
-use super::grant_error::{ErrorResponse, GrantError};
+use super::grant_error::{ErrorResponse, GrantError, response_fields};
 use arc_swap::ArcSwapOption;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use futures::FutureExt;
 use http::Uri;
-use quorumscale_jwt::discovery::{Discovery, FetchError, discover, fetch_keys, url};
+use quorumscale_jwt::discovery::{Discovery, FetchError, discover, fetch_keys, follow, url};
 use quorumscale_jwt::{KeyCache, OutagePolicy, TokenError, VerifyError};
 use quorumscale_state::Time;
 use quorumscale_util::backoff::Backoff;
@@ -464,7 +464,14 @@ impl Provider {
     ) -> Result<(), ProviderError> {
         let (Some(url), false) = (&metadata.userinfo_endpoint, access_token.is_empty()) else { return Ok(()) };
         let authorization = Sensitive::new(format!("Bearer {}", **access_token));
-        let reply = self.http.ask(HttpRequest { url, authorization: Some(&authorization), form: None }).await?;
+        let reply = match follow(&self.http, url.clone(), Some(authorization.as_str())).await {
+            Ok(reply) => reply,
+            Err(error) if error.redirect().is_some() => {
+                let reason = "it redirects to another server or too often: make userinfo_endpoint the final URL";
+                return Err(ProviderError::BadResponse { endpoint: USER_INFO, reason: reason.into() });
+            }
+            Err(error) => return Err(ProviderError::Unreachable(error)),
+        };
         if !reply.status.is_success() {
             return Err(ProviderError::status(USER_INFO, url, &reply));
         }
@@ -530,7 +537,7 @@ async fn redeem(
     if !reply.status.is_success() || !response.error.is_empty() {
         return Err(ProviderError::Refused(GrantError::Rejected(response)));
     }
-    serde_json::from_slice(&reply.body)
+    serde_json::from_value(response_fields(&reply.body))
         // The parser's message may quote a token.
         .map_err(|_| ProviderError::Refused(GrantError::MalformedResponse))
 }
@@ -622,6 +629,42 @@ mod tests {
         provider(&url).discover().await.unwrap();
         let endless = provider(&format!("{url}/loop")).discover().await;
         assert!(matches!(endless, Err(ProviderError::Unreachable(_))), "{endless:?}");
+    }
+
+    #[tokio::test]
+    async fn form_tokens_and_redirected_userinfo_are_read() {
+        use axum::response::Redirect;
+        use axum::routing::{get, post};
+        async fn profile(headers: http::HeaderMap) -> &'static str {
+            assert_eq!(headers["authorization"], "Bearer a/b");
+            r#"{"sub":"7","name":"Carol"}"#
+        }
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let address = listener.local_addr().unwrap();
+        let url = format!("http://{address}");
+        // The same listener, but another origin.
+        let elsewhere = format!("http://localhost:{}/profile", address.port());
+        let router = axum::Router::new()
+            .route("/token", post(|| std::future::ready("access_token=a%2Fb&token_type=bearer\n")))
+            .route("/near", get(|| std::future::ready(Redirect::temporary("/profile"))))
+            .route("/far", get(move || std::future::ready(Redirect::temporary(&elsewhere))))
+            .route("/profile", get(profile));
+        tokio::spawn(async move { axum::serve(listener, router).await.unwrap() });
+        let provider = Provider::with_clients(&url, |limits| HttpClient::new(limits).without_proxy());
+        let secret = Sensitive::new(String::new());
+        let client = ProviderClient { id: "qs", secret: &secret, groups_claim: "groups" };
+        for (path, expected) in [("near", "Carol"), ("far", "")] {
+            let document = serde_json::json!({
+                "authorization_endpoint": url, "jwks_uri": url,
+                "token_endpoint": format!("{url}/token"), "userinfo_endpoint": format!("{url}/{path}"),
+            });
+            let metadata = Metadata::parse(document.to_string().as_bytes()).unwrap();
+            let tokens = redeem(&provider.http, &metadata, &client, &made_up_grant(&url)).await.unwrap();
+            let mut claims = Claims { subject: "7".into(), ..Claims::default() };
+            let result = provider.add_user_info(&metadata, &client, &tokens.access_token, &mut claims).await;
+            assert_eq!(claims.name, expected, "{result:?}");
+            assert_eq!(matches!(result, Err(ProviderError::BadResponse { .. })), path == "far", "{result:?}");
+        }
     }
 
     #[test]

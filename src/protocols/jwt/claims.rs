@@ -2,7 +2,7 @@
 
 use quorumscale_util::time::Time;
 use serde::Deserialize;
-use serde_json::Number;
+use serde_json::Value;
 use std::time::Duration;
 
 /// The tolerance for `nbf`, in case the issuer's clock is ahead.
@@ -36,9 +36,9 @@ pub enum ClaimError {
 struct Payload {
     iss: String,
     aud: OneOrMany,
-    exp: Number,
+    exp: Value,
     #[serde(default)]
-    nbf: Option<Number>,
+    nbf: Option<Value>,
 }
 
 #[derive(Deserialize)]
@@ -78,11 +78,34 @@ fn issuer_matches(claimed: &str, issuer: &str) -> bool {
     claimed == issuer || (claimed, issuer) == ("accounts.google.com", "https://accounts.google.com")
 }
 
-/// Converts a Unix timestamp in seconds, which may be fractional.
-fn time(seconds: &Number) -> Result<Time, ClaimError> {
-    let seconds = seconds.as_f64().filter(|seconds| (0.0..1e11).contains(seconds));
+/// Converts a Unix timestamp in seconds, which may be fractional. Some issuers put it in a string.
+fn time(value: &Value) -> Result<Time, ClaimError> {
+    let seconds: Option<f64> = value.as_f64().or_else(|| value.as_str()?.parse().ok());
+    if seconds.is_none() {
+        return Err(ClaimError::Form("exp and nbf must be numbers of seconds".into()));
+    }
+    let seconds = seconds.filter(|seconds| (0.0..1e11).contains(seconds));
     // The range check above ensures that the product fits.
     #[allow(clippy::cast_possible_truncation)]
     let milliseconds = seconds.map(|seconds| (seconds * 1000.0) as i64);
     milliseconds.map(Time).ok_or_else(|| ClaimError::Form("timestamp is out of range".into()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn times_may_be_strings() {
+        let validate = |exp: &str, nbf: &str| {
+            let payload = serde_json::json!({ "iss": "i", "aud": "a", "exp": exp, "nbf": nbf }).to_string();
+            RegisteredClaims::validate(payload.as_bytes(), "i", "a", Time(5000))
+        };
+        assert_eq!(validate("9", "1").unwrap().expiry, Time(9000));
+        assert_eq!(validate("4", "1"), Err(ClaimError::Expired(Time(4000))));
+        assert_eq!(validate("9000", "8000"), Err(ClaimError::NotYet(Time(8_000_000))));
+        for exp in ["", "tomorrow", "inf", "NaN", "-1"] {
+            assert!(matches!(validate(exp, "1"), Err(ClaimError::Form(_))), "{exp}");
+        }
+    }
 }

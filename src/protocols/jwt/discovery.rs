@@ -79,18 +79,19 @@ async fn get(http: &HttpClient, endpoint: &'static str, url: &Uri) -> Result<Byt
     let refused = |refusal| FetchError::Status { endpoint, url: url.to_string(), refusal };
     let service = (http.scope(), url);
     holds::check(service).map_err(refused)?;
-    let reply = follow(http, url.clone()).await?;
+    let reply = follow(http, url.clone(), None).await?;
     if !reply.status.is_success() {
         return Err(refused(holds::record(service, reply.refusal())));
     }
     Ok(reply.body)
 }
 
-/// Follows redirects within the server. Nextcloud's metadata is behind one, and the issuer cannot be set to its target.
-async fn follow(http: &HttpClient, mut url: Uri) -> Result<HttpResponse, HttpError> {
+/// Sends a GET request and follows redirects within the server, so that no other server receives `authorization`.
+/// Nextcloud's metadata is behind one, and the issuer cannot be set to its target.
+pub async fn follow(http: &HttpClient, mut url: Uri, authorization: Option<&str>) -> Result<HttpResponse, HttpError> {
     let mut redirects = 0;
     loop {
-        let reply = http.ask(HttpRequest { url: &url, authorization: None, form: None }).await;
+        let reply = http.ask(HttpRequest { url: &url, authorization, form: None }).await;
         let next = reply.as_ref().err().and_then(HttpError::redirect).and_then(|to| on_same_server(&url, to));
         match next {
             Some(next) if redirects < MAX_REDIRECTS => url = next,
