@@ -69,6 +69,7 @@ fn reports_invalid_acme_settings() {
         ("listen: \":http\"", "listen: \":web\"", "must be IP:PORT"),
         ("acme_url: https", "acme_url: http", "must be the https:// URL of a CA's directory"),
         ("acme_email: \"\"", "acme_email: admin", "must be a single email address"),
+        ("acme_email: \"\"", "acme_email: a@example.com,b@example.com", "must be a single email address"),
     ];
     for (from, to, expected) in refusals {
         assert!(EXAMPLE_CONFIG.contains(from), "{from}");
