@@ -9,7 +9,7 @@ use std::time::Duration;
 #[global_allocator]
 static ALLOCATOR: MiMalloc = MiMalloc;
 
-/// Returns free memory to the OS immediately. Otherwise, most of it is returned a second after it is freed.
+/// Returns free memory to the OS immediately. Otherwise, most of it is returned four seconds after it is freed.
 pub fn give_back() {
     // SAFETY: `mi_collect` has no preconditions, and only touches memory that is not allocated.
     unsafe { libmimalloc_sys::mi_collect(true) };
@@ -27,8 +27,8 @@ pub async fn give_back_regularly() {
     tokio::join!(give_back_after_long_work(), give_back_periodically());
 }
 
-/// mimalloc waits for a second, however much has been freed. On a fast machine, several large computations fit into that
-/// time, and their memory would add up.
+/// mimalloc waits for four seconds (`purge_delay` times `arena_purge_mult`), however much has been freed. Several large
+/// computations fit into that time, and their memory would add up.
 pub(crate) async fn give_back_after_long_work() {
     loop {
         quorumscale_util::work::long_work_ended().await;
