@@ -73,7 +73,7 @@ async fn connect_to(server: &Config, index: usize) -> Result<Client, Failure> {
 struct Tls {
     /// The name that the certificate must be valid for.
     name: String,
-    /// Optional TLS accepts any certificate, because the alternative is no encryption at all.
+    /// Optional TLS accepts any certificate, because it would otherwise fall back to plain text.
     is_required: bool,
 }
 
