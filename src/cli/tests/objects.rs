@@ -202,6 +202,8 @@ fn taking_a_users_rights_names_the_suspended_credentials() {
         _ => (200, format!(r#"{{"user":{BOB}}}"#)),
     });
     let warning = "Warning: these credentials are suspended until an admin adopts them: mail-server:smtp, auth-key:7. \
+                   See \"headscale users orphans\"\n\
+                   Warning: these credentials stop working within 14 days unless an admin adopts them: webhook:1. \
                    See \"headscale users orphans\"\n";
     for line in ["users disable -n bob --force", "users destroy -n bob --force", "users set-role -n bob member"] {
         let output = call(line).at(&fake);

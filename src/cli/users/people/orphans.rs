@@ -26,16 +26,19 @@ pub(super) async fn list(context: &mut Context<'_>) -> Result<(), Error> {
     Ok(())
 }
 
-/// Names the suspended credentials after a user has lost rights, because programs or email may have stopped with them.
+/// Names the credentials that stop now or later after a user has lost rights, because programs or email depend on them.
 /// The change has already been made, so a failure to list them is ignored.
 pub(in crate::cli::users) async fn warn_of_suspended(context: &mut Context<'_>) {
     let Ok(Orphans { orphans }) = fetch(context).await else { return };
-    let ids: Vec<_> = orphans.iter().filter(|it| it.works_until.is_none()).map(|it| sanitize(&it.id)).collect();
-    if !ids.is_empty() {
-        let (ids, program) = (ids.join(", "), context.invocation());
-        context.warn(&format!(
-            "these credentials are suspended until an admin adopts them: {ids}. See \"{program} users orphans\""
-        ));
+    for (works, effect) in [(false, "are suspended until"), (true, "stop working within 14 days unless")] {
+        let ids: Vec<_> =
+            orphans.iter().filter(|it| it.works_until.is_some() == works).map(|it| sanitize(&it.id)).collect();
+        if !ids.is_empty() {
+            let (ids, program) = (ids.join(", "), context.invocation());
+            context.warn(&format!(
+                "these credentials {effect} an admin adopts them: {ids}. See \"{program} users orphans\""
+            ));
+        }
     }
 }
 

@@ -57,6 +57,8 @@ struct User {
     role: Role,
     refused_by_provider: bool,
     disabled_by_admin: bool,
+    /// The user may know the secrets that depend on no person.
+    has_been_admin: bool,
 }
 
 struct AuthKey {
@@ -101,7 +103,11 @@ impl Model {
             issuer: None,
             revoked: false,
         };
-        let users = [Role::Admin, Role::Member, Role::NetworkAdmin].map(|role| User { role, ..User::default() });
+        let users = [Role::Admin, Role::Member, Role::NetworkAdmin].map(|role| User {
+            role,
+            has_been_admin: role == Role::Admin,
+            ..User::default()
+        });
         for (number, user) in users.iter().enumerate() {
             world.set_access(world.user(&format!("user{number}")).await, user.role, false).await;
         }
@@ -229,13 +235,21 @@ impl Model {
     async fn change_user_at_provider(&mut self, user: usize) {
         let role = *[Role::ALL.as_slice(), &[Role::Admin, Role::Member]].concat().choose(&mut self.rng).unwrap();
         (self.users[user].role, self.users[user].refused_by_provider) = (role, self.rng.random_bool(0.2));
+        self.users[user].has_been_admin |= role == Role::Admin;
         self.world.set_access(user_id(user), role, self.users[user].refused_by_provider).await;
     }
 
     async fn disable_or_enable(&mut self, caller: usize, user: usize) {
         let disable = self.is_enabled(user) && self.credentials[caller].user != Some(user);
         let request = format!("POST /user/{}/{}", user_id(user), if disable { "disable" } else { "enable" });
-        if self.call(("disable", caller), is_admin, &request, Value::Null).await.is_some() {
+        let is_link = matches!(self.credentials[caller].kind, Kind::Derived { is_link: true, .. });
+        let is_allowed = !is_link && self.rights(caller).is_some_and(is_admin);
+        // A credential that a former admin may know cannot enable them, so its holder uses the socket.
+        let needs_socket = is_allowed && !disable && self.users[user].has_been_admin && self.person(caller).is_none();
+        if needs_socket {
+            self.world.ok("POST", &format!("/user/{}/enable", user_id(user)), Value::Null).await;
+        }
+        if needs_socket || self.call(("disable", caller), is_admin, &request, Value::Null).await.is_some() {
             self.users[user].disabled_by_admin = disable;
             self.users[user].refused_by_provider &= disable;
         }

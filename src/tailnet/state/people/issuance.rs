@@ -55,9 +55,12 @@ pub(crate) struct Issuance {
     /// The rows of the default tailnet's credentials that this one was created with.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub operator_issuers: BTreeSet<String>,
-    /// The admins from before the upgrade, if the start of the chain has no recorded creator.
+    /// The admins who may know the secret, if the start of the chain has no recorded creator.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub possible_creators: BTreeSet<UserId>,
+    /// The admins who lost their role while this depended on no person. Offboarding one of them lists it.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub former_admins: BTreeSet<UserId>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub notice: Option<Notice>,
 }
@@ -438,6 +441,7 @@ pub(super) fn demote(txn: &mut Transaction, user: &User) -> Result<(), Refused> 
     mark_demoted(txn, user.id);
     operators::suspend(txn, user.id);
     if user.access.role == Role::Admin {
+        unknown_creators::suspect(txn, user.id);
         unknown_creators::after_leaving(txn, user.id);
         let person = person(txn, user.id);
         revoke_known(txn, user, &person)?;
@@ -512,10 +516,11 @@ pub(crate) fn forget(txn: &mut Transaction, table: u8, key: &dyn Fn() -> Vec<u8>
 
 fn replace(issuance: &Issuance, from: UserId, to: UserId) -> Issuance {
     let follow = |user| if user == from { to } else { user };
-    let [people, demoted, excused, possible_creators] =
-        [&issuance.people, &issuance.demoted, &issuance.excused, &issuance.possible_creators]
+    let [people, demoted, excused, possible_creators, former_admins] =
+        [&issuance.people, &issuance.demoted, &issuance.excused, &issuance.possible_creators, &issuance.former_admins]
             .map(|all| all.iter().copied().map(follow).collect());
-    Issuance { person: issuance.person.map(follow), people, demoted, excused, possible_creators, ..issuance.clone() }
+    let person = issuance.person.map(follow);
+    Issuance { person, people, demoted, excused, possible_creators, former_admins, ..issuance.clone() }
 }
 
 pub(super) fn transfer(txn: &mut Transaction, id: &AssetId, from: UserId, to: UserId) {
@@ -535,7 +540,8 @@ pub(super) fn transfer(txn: &mut Transaction, id: &AssetId, from: UserId, to: Us
 
 pub(crate) fn follow_merge(txn: &mut Transaction, from: UserId, into: UserId) {
     operators::follow_merge(txn, from, into);
-    let names_user = |it: &Issuance| it.people.contains(&from) || it.possible_creators.contains(&from);
+    let names_user =
+        |it: &Issuance| [&it.people, &it.possible_creators, &it.former_admins].iter().any(|all| all.contains(&from));
     for (key, issuance) in txn.tables.issuances.clone().iter().filter(|(_, it)| names_user(it)) {
         txn.put::<Issuances>(key.clone(), replace(issuance, from, into));
     }

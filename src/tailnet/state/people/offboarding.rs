@@ -5,6 +5,7 @@ mod precautions;
 pub use precautions::Precaution;
 
 use super::assets::{Asset, AssetId};
+use super::issuance::{self, Issuance};
 use super::{Person, accounts, assets, creators, directory, edit_person, find, local_user, person, suspension};
 use crate::apply::{Edited, Transaction};
 use crate::{Done, Node, Owner, Refused, Role, State, User, UserConflict, UserId, funnel_domains, people, user};
@@ -37,17 +38,23 @@ pub fn tagged_nodes(state: &State, user: UserId) -> Vec<Asset> {
     creators::tagged_nodes(state, user).map(asset).collect()
 }
 
-/// Returns the credentials that depend on no person, if the user is an admin and so may have created some of them.
+/// Returns the credentials that depend on no person, and that the user may have created as an admin.
 pub fn without_creator(state: &State, user: &User) -> Vec<Asset> {
-    if !may_be_creator(state, user) {
+    if !state.has_current_rules() {
         return Vec::new();
     }
     let own: BTreeSet<_> = assets::owned(state, user).iter().map(|asset| asset.id.row()).collect();
-    assets::without_creator(state).into_iter().filter(|asset| !own.contains(&asset.id.row())).collect()
+    let is_admin = counts_as_admin(state, user);
+    let names_user = |it: &Issuance| it.former_admins.contains(&user.id) || it.possible_creators.contains(&user.id);
+    let mut all = assets::without_creator(state);
+    all.retain(|Asset { id, .. }| {
+        !own.contains(&id.row()) && (is_admin || issuance::of(state, id).is_some_and(names_user))
+    });
+    all
 }
 
-fn may_be_creator(state: &State, user: &User) -> bool {
-    user.access.role == Role::Admin && state.has_current_rules()
+fn counts_as_admin(state: &State, user: &User) -> bool {
+    user.access.role == Role::Admin || person(state, user.id).role_before_removal == Some(Role::Admin)
 }
 
 /// Returns the trusted tailnet lock keys on a user's nodes. Only a signing node can remove them.
@@ -68,6 +75,7 @@ impl Offboarding {
         let user = find(txn, self.user)?;
         let (mut assets, mut tagged) = (assets(txn, &user), tagged_nodes(txn, user.id));
         let (mut unowned, lock_keys) = (without_creator(txn, &user), lock_keys(txn, user.id));
+        let needs_precautions = !unowned.is_empty() || txn.has_current_rules() && counts_as_admin(txn, &user);
         txn.offboarded = Some(user.id);
         user::set_disabled(txn, user.id, true)?;
         let mut results = self.transfer(txn, &user, &mut assets)?;
@@ -78,8 +86,10 @@ impl Offboarding {
             id.revoke(txn)?;
             results.push(format!("Revoked {id} ({name})"));
         }
-        if may_be_creator(txn, &user) {
+        if needs_precautions {
             results.extend(precautions::take(txn, user.id, unowned)?);
+            // This also reaches the hosted tailnets if the admin was already disabled.
+            super::unknown_creators::after_leaving(txn, user.id);
         }
         results.extend(tagged.iter().map(|Asset { id, name }| format!("Kept {id} ({name}), which is tagged")));
         results.extend(

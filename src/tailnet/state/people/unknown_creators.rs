@@ -1,16 +1,19 @@
-//! Handles the credentials of earlier releases whose creator neither their records nor the audit log name.
+//! Handles the credentials without a recorded creator, which come from the admin socket, an import or an earlier release.
 //!
-//! Any admin from before the upgrade may have created one, so it gets [`notice`] when one of them leaves.
-//! The notice ends when all of them are admins again.
+//! Any admin may have created one, so it gets [`notice`] when one of them leaves. The notice ends when all of them are
+//! admins again.
 
 use super::issuance::{self, Issuance};
 use super::notice::{self, Doubt};
+use super::offboarding::Precaution;
 use super::{assets, chain, directory, operators, suspension};
 use crate::apply::Transaction;
+use crate::table::People;
 use crate::{Actor, AuditTarget, Refused, Role, State, UserConflict, UserId};
 use std::collections::BTreeSet;
 
-/// Records the admins as the possible creators of those credentials, and of everything that was created with them.
+/// Records the admins as the possible creators of an earlier release's credentials whose origin the audit log doesn't
+/// show, and of everything that was created with them.
 pub(crate) fn presume(txn: &mut Transaction) {
     // The person who opened a sign-in link is recorded only with its session, which is gone.
     let names_creator = |actor: &Actor| !actor.to_string().contains("console session ");
@@ -61,8 +64,12 @@ fn admins_in_audit_log(state: &State) -> BTreeSet<UserId> {
 /// Gives notice when an admin leaves, and keeps them from using that time to get their rights back.
 pub(super) fn follow_user(txn: &mut Transaction, id: UserId) -> Result<(), Refused> {
     let (old, new) = suspension::rights(txn, id);
-    // An admin whose provider was removed is already a member when they leave.
     if new < old {
+        // An admin whose provider was removed is already a member when they leave.
+        let removed_role = txn.record_before::<People>(&id).and_then(|it| it.role_before_removal);
+        if old.max(removed_role) == Some(Role::Admin) {
+            suspect(txn, id);
+        }
         after_leaving(txn, id);
     } else if new > old {
         let caller = Issuance::by_caller(txn).0;
@@ -74,6 +81,27 @@ pub(super) fn follow_user(txn: &mut Transaction, id: UserId) -> Result<(), Refus
         }
     }
     Ok(())
+}
+
+/// Records an admin who loses their role as a possible creator of the secrets that depend on no person.
+///
+/// The credential that makes the change is left out, with its chain. It must be able to undo the change and to adopt
+/// the others, even if no admin remains.
+pub(super) fn suspect(txn: &mut Transaction, admin: UserId) {
+    if !txn.has_current_rules() {
+        return;
+    }
+    let caller = Issuance::by_caller(txn).0;
+    let own = if caller.people.is_empty() { BTreeSet::from_iter(caller.issuers) } else { BTreeSet::new() };
+    let own = chain::with_descendants(txn, own);
+    for asset in assets::without_creator(txn) {
+        let row = asset.id.row();
+        let is_doubtful = Precaution::of(&asset.id).is_some() && !own.contains(&row);
+        issuance::edit_row(txn, &row, |it| {
+            it.former_admins.insert(admin);
+            it.possible_creators.extend(is_doubtful.then_some(admin));
+        });
+    }
 }
 
 pub(super) fn after_leaving(txn: &mut Transaction, admin: UserId) {

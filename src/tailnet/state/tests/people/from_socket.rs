@@ -35,3 +35,75 @@ fn offboarded_admin_keeps_nothing_from_the_socket() {
     assert_refused(world.run(with_key("servers", registration(3))), "users adopt auth-key:1");
     assert_eq!(world.state.node_access(world.get(server), world.now), NodeAccess::Granted);
 }
+
+#[test]
+fn every_way_of_leaving_gives_notice_to_the_sockets_secrets() {
+    fn put_carol(world: &mut World, id: Option<u64>, is_inactive: bool) -> u64 {
+        let record = Record { id, name: "carol", email: "carol@example.com", external_id: "", is_inactive };
+        put_record(world, with_providers(MAIN, "carol@example.com"), "example.com", record).unwrap()
+    }
+    let endings: [fn(&mut World, UserId, u64); 5] = [
+        |world, user, _| _ = world.ok(Command::SetUserDisabled { user, disabled: true }),
+        |world, id, _| _ = world.ok(Command::DeleteUser { id }),
+        |world, user, _| set_role(world, user, Role::Member),
+        |world, _, record| _ = put_carol(world, Some(record), true),
+        |world, user, _| {
+            set_end_date(world, user, 1);
+            advance(world, 1);
+        },
+    ];
+    for (number, end) in endings.into_iter().enumerate() {
+        for role in [Role::Admin, Role::Auditor] {
+            let mut world = World::new();
+            connect(&mut world, "example.com", MAIN);
+            let record = put_carol(&mut world, None, false);
+            let carol = world.state.users().find(|user| user.email == "carol@example.com").unwrap().id;
+            set_role(&mut world, carol, role);
+            let (key, client) = (api_key(&mut world, None, ""), oauth_client_as(&mut world, Caller::default()));
+            end(&mut world, carol, record);
+            let later = api_key(&mut world, None, "");
+            for (seconds, expected) in [(suspension::HANDOVER.as_secs() - HOUR, true), (HOUR, role != Role::Admin)] {
+                advance(&mut world, seconds);
+                let working = [works(&world, key), client_works(&world, &client), works(&world, later)];
+                assert_eq!(working, [expected, expected, true], "ending {number}, {role:?}");
+            }
+        }
+    }
+}
+
+#[test]
+fn key_that_disables_the_last_admin_keeps_working_and_can_undo_it() {
+    let mut world = World::new();
+    set_role(&mut world, BOB, Role::Admin);
+    let [own, other] = ["", ""].map(|owner| api_key(&mut world, None, owner));
+    let disable = |disabled| Command::SetUserDisabled { user: BOB, disabled };
+    for _ in 0..2 {
+        world.run_as(through(Some(own)), disable(true)).unwrap();
+        assert_refused(world.run_as(through(Some(other)), disable(false)), "rights back");
+        advance(&mut world, suspension::HANDOVER.as_secs());
+        assert_eq!([own, other].map(|key| works(&world, key)), [true, false]);
+        world.run_as(through(Some(own)), disable(false)).unwrap();
+        assert!(works(&world, other) && suspension::orphans(&world.state).is_empty());
+    }
+}
+
+#[test]
+fn offboarding_a_demoted_admin_stops_only_the_keys_from_their_time() {
+    let mut world = World::new();
+    set_role(&mut world, BOB, Role::Admin);
+    let [own, other] = ["", ""].map(|owner| api_key(&mut world, None, owner));
+    let demotion = Command::SetUserAccess { user: BOB, access: UserAccess::default(), token: None, used_token: None };
+    world.run_as(through(Some(own)), demotion).unwrap();
+    let later = api_key(&mut world, None, "");
+    offboard(&mut world, BOB, &[]).unwrap();
+    assert_eq!([own, other, later].map(|key| works(&world, key)), [false, false, true]);
+}
+
+#[test]
+fn demotion_before_the_switch_gives_no_notice() {
+    let mut world = World::with_format(settings(), PREVIOUS_FORMAT);
+    set_role(&mut world, BOB, Role::Admin);
+    api_key(&mut world, None, "");
+    set_role(&mut world, BOB, Role::Member);
+    assert!(keys_in(&world.state, "issuances").is_empty() && suspension::handover_end(&world.state).is_none());
+}

@@ -64,15 +64,15 @@ fn any_admins_departure_suspends_unattributed_credentials_after_notice() {
 
         end(&mut world);
         let deadline = world.state.clock() + suspension::HANDOVER;
-        assert_eq!(deadlines(&world.state), [Some(deadline); 4], "ending {number}");
+        assert_eq!(deadlines(&world.state), [Some(deadline); 5], "ending {number}");
         adopt(&mut world, &format!("api-key:{adopted}")).unwrap();
         for (seconds, expected) in [(NOTICE - HOUR, true), (HOUR, false)] {
             advance(&mut world, seconds);
             let working = [works(&world, unknown), client_works(&world, &older), client_works(&world, &newer)];
             assert_eq!(working, [expected; 3], "ending {number}");
-            assert!(works(&world, adopted) && works(&world, from_socket), "ending {number}");
+            assert_eq!([adopted, from_socket].map(|key| works(&world, key)), [true, expected], "ending {number}");
         }
-        assert_eq!(deadlines(&world.state), [None; 3], "ending {number}");
+        assert_eq!(deadlines(&world.state), [None; 4], "ending {number}");
     }
 }
 
