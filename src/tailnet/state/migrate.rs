@@ -8,7 +8,7 @@ use crate::apply::Transaction;
 use crate::credential::console;
 use crate::people::assets::AssetId;
 use crate::people::{
-    assets, chain, deleted_logins, identity, issuance, notice, operators, suspension, unknown_creators,
+    assets, chain, deleted_logins, identity, issuance, named_users, notice, operators, suspension, unknown_creators,
 };
 use crate::table::{ApiKeyOwners, AuthKeyCreators, ClockTable, DnsRecords, DnsTable};
 use crate::{
@@ -38,6 +38,7 @@ pub(crate) fn convert(txn: &mut Transaction, from: u32) {
         chain::recover(txn);
         notice::give_to_open_identities(txn);
         unknown_creators::presume(txn);
+        named_users::convert(txn);
         assets::mark_listed(txn);
         suspension::begin_handover(txn);
         deleted_logins::record_trash(txn);

@@ -10,6 +10,7 @@
 //! | Does it work after they have left? | [`suspension`] |
 //! | Does it work after the operator who created it has left? | [`operators`] |
 //! | Does it work if its creator is not recorded? | `unknown_creators` |
+//! | Does it work after the user whom it names has left? | `named_users` |
 //! | What ends when it is revoked? | [`chain`] |
 
 pub mod access;
@@ -28,6 +29,7 @@ pub mod invites;
 pub mod issuance;
 pub mod local_user;
 pub mod moving;
+pub(crate) mod named_users;
 pub(crate) mod notice;
 pub mod offboarding;
 pub mod operators;
@@ -268,6 +270,7 @@ pub(crate) fn reconcile(txn: &mut Transaction, command: Option<&Command>, done: 
 pub(crate) fn after_issuance(txn: &mut Transaction, command: Option<&Command>) -> Result<(), Refused> {
     if txn.has_current_rules() {
         provider_change::reconcile(txn, command)?;
+        named_users::reconcile(txn);
         notice::schedule(txn);
         mail_server::reconcile(txn);
     }

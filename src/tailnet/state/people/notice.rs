@@ -26,6 +26,8 @@ pub(crate) enum Doubt {
     UnknownOperator,
     #[strum(to_string = "its rules admit anyone, so update them to name the owner")]
     OpenTrust,
+    #[strum(to_string = "its user no longer has access")]
+    NamedUser,
 }
 
 /// Starts the notice of the credential in a row, unless it has one.

@@ -7,7 +7,7 @@
 
 use super::assets::{self, Asset, AssetId, edit};
 use super::issuance::{self, Issuance};
-use super::{admission, directory, operators};
+use super::{admission, directory, named_users, operators};
 use crate::apply::{Edited, Transaction};
 use crate::credential::console;
 use crate::table::{
@@ -100,6 +100,8 @@ pub fn depending_on(state: &State, user: &User) -> Vec<Asset> {
         _ => false,
     };
     let mut all = assets::select(state, None, &|issuance| issuance.people.contains(&user.id));
+    let named = named_users::stopping_with(state, user.id);
+    all.extend(assets::owned(state, user).into_iter().filter(|asset| named.contains(&asset.id)));
     all.retain(|Asset { id, .. }| state.has_current_rules() && is_adoptable(state, id) && !is_personal(id));
     all
 }

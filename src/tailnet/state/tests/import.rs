@@ -316,3 +316,20 @@ fn prefix_of(command: &Command) -> String {
     let json = serde_json::to_value(command).unwrap();
     json["Import"]["content"].as_str().unwrap().split_once(':').map_or("", |(prefix, _)| prefix).into()
 }
+
+#[test]
+fn imported_tagged_key_gets_notice_when_its_user_is_disabled() {
+    let (mut world, mut content, user) = (empty(), content(), UserId(7));
+    let key = &mut content.pre_auth_keys[0];
+    (key.owner, key.note.creator) = (Owner::Tags(tags(&["tag:ci"])), Some(user));
+    world.ok(import(content));
+    let is_usable =
+        |world: &World| world.state.check_auth_key_owner(world.state.pre_auth_key(AuthKeyId(3)).unwrap()).is_ok();
+    world.ok(Command::SetUserDisabled { user, disabled: true });
+    assert!(is_usable(&world));
+    world.wait(quorumscale_state::people::suspension::HANDOVER.as_secs());
+    world.tick();
+    assert!(!is_usable(&world));
+    world.ok(Command::SetUserDisabled { user, disabled: false });
+    assert!(is_usable(&world));
+}

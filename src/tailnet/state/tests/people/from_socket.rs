@@ -107,3 +107,46 @@ fn demotion_before_the_switch_gives_no_notice() {
     set_role(&mut world, BOB, Role::Member);
     assert!(keys_in(&world.state, "issuances").is_empty() && suspension::handover_end(&world.state).is_none());
 }
+
+fn create_bobs_tagged_key(world: &mut World) {
+    world.ok(crate::access::key("servers", Owner::Tags(tags(&["tag:db"])), false, Some(BOB)));
+}
+
+fn is_usable(world: &World) -> bool {
+    world.state.check_auth_key_owner(world.state.pre_auth_key(AuthKeyId(1)).unwrap()).is_ok()
+}
+
+#[test]
+fn tagged_key_stops_with_the_user_whom_it_names() {
+    for is_deleted in [false, true] {
+        let mut world = World::new();
+        set_role(&mut world, BOB, Role::Auditor);
+        create_bobs_tagged_key(&mut world);
+        set_role(&mut world, BOB, Role::Member);
+        assert!(is_usable(&world), "the key doesn't depend on a role");
+        assert_eq!(suspension::depending_on(&world.state, world.state.user(BOB).unwrap()).len(), 1);
+
+        let disable = |disabled| Command::SetUserDisabled { user: BOB, disabled };
+        world.ok(if is_deleted { Command::DeleteUser { id: BOB } } else { disable(true) });
+        assert_refused(world.run(with_key("servers", registration(1))), "users adopt auth-key:1");
+        if is_deleted {
+            adopt(&mut world, "auth-key:1").unwrap();
+        } else {
+            world.ok(disable(false));
+        }
+        assert!(is_usable(&world), "{is_deleted}");
+    }
+}
+
+#[test]
+fn tagged_key_of_a_user_who_left_before_the_upgrade_gets_notice() {
+    let mut world = World::with_format(settings(), PREVIOUS_FORMAT);
+    create_bobs_tagged_key(&mut world);
+    world.ok(Command::SetUserDisabled { user: BOB, disabled: true });
+    assert!(is_usable(&world));
+    world.format = COMMAND_FORMAT;
+    world.tick();
+    assert!(is_usable(&world) && suspension::orphans(&world.state).len() == 1);
+    advance(&mut world, suspension::HANDOVER.as_secs());
+    assert!(!is_usable(&world));
+}
