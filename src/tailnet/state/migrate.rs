@@ -42,6 +42,7 @@ pub(crate) fn convert(txn: &mut Transaction, from: u32) {
         assets::mark_listed(txn);
         suspension::begin_handover(txn);
         deleted_logins::record_trash(txn);
+        crate::login::revoked::convert(txn);
         split_dns_row(txn);
         end_sessions_without_issuer(txn);
         crate::policy_names::follow::convert(txn);

@@ -94,6 +94,7 @@ pub(crate) fn set_approval(txn: &mut Transaction, id: NodeId, approved: bool) ->
         (node.awaits_approval, node.never_approved) = (!approved, false);
         node.rejected &= !approved;
     })?;
+    login::revoked::after_decision(txn, id);
     Ok(Done::Node(id))
 }
 

@@ -16,7 +16,7 @@ use crate::table::{
     OauthClients, People, PreAuthKeys, Shares, StoredSettings, Table, UserInvites, Users, Webhooks,
 };
 use crate::{
-    Command, Credential, Issuer, Refused, Role, State, Time, User, UserId, WebhookEdit, previous_release, user,
+    Command, Credential, Issuer, NodeId, Refused, Role, State, Time, User, UserId, WebhookEdit, previous_release, user,
 };
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -61,6 +61,9 @@ pub(crate) struct Issuance {
     /// The admins who lost their role while this depended on no person. Offboarding one of them lists it.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub former_admins: BTreeSet<UserId>,
+    /// The revoked nodes that don't restrict this auth key.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub disregarded_nodes: BTreeSet<NodeId>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub notice: Option<Notice>,
 }

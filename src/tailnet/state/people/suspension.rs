@@ -220,6 +220,10 @@ impl Adoption {
             }
         }
         issuance::store(txn, &id, issuance);
+        // The revoked machines only have the former secret.
+        if let AssetId::AuthKey(key) = &id {
+            crate::login::revoked::disregard(txn, *key);
+        }
         Ok(Edited::audited(Done::Nothing, "credential.adopt", &self.credential, ""))
     }
 }

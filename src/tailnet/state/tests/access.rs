@@ -112,6 +112,32 @@ fn revoked_machine_cannot_return_as_a_new_one() {
 }
 
 #[test]
+fn revocation_before_the_upgrade_or_a_new_secret_does_not_stop_a_fleet() {
+    use quorumscale_state::people::{PeopleEdit, suspension::Adoption};
+    for format in [PREVIOUS_FORMAT, COMMAND_FORMAT] {
+        let mut world = World::with_format(settings(), format);
+        world.ok(key("fleet", ALICE, false, None));
+        let ids = [1, 2].map(|machine| world.register("fleet", registration(machine)));
+        for id in ids {
+            world.ok(Command::SetNodeApproval { id, approved: false });
+        }
+        world.format = COMMAND_FORMAT;
+        let mut secret = "fleet";
+        if format == COMMAND_FORMAT {
+            secret = "new";
+            let adoption =
+                Adoption { credential: "auth-key:1".into(), prefix: secret.into(), hash: SecretHash::of(secret) };
+            world.edit(Command::People(PeopleEdit::Adopt(adoption))).unwrap();
+        }
+        world.ok(Command::DeleteNode { id: ids[0] });
+        let before = world.register(secret, registration(3));
+        world.ok(Command::SetNodeApproval { id: ids[1], approved: false });
+        let after = world.register(secret, registration(4));
+        assert_eq!([before, after].map(|id| world.get(id).awaits_approval), [false, true], "{format}");
+    }
+}
+
+#[test]
 fn routine_deletions_keep_the_auth_key() {
     with_approval(|world| {
         world.ok(key("preapproved", ALICE, true, None));
