@@ -37,8 +37,8 @@ pub(crate) fn operations() -> Vec<Operation> {
 #[derive(Deserialize, JsonSchema)]
 struct PreviewImpact {
     /// Any of `node:ID`, `user:ID` (with their nodes), `svc:NAME`, `domain`, `access:ID` (disabling that user),
-    /// `reset:ID` (resetting their account), `api-key:ID`, `oauth-client:ID`, `federated-identity:ID` and `session:ID`.
-    /// `name:ID:NEW` and `address:ID:NEW` give a node another name or address.
+    /// `reset:ID` (resetting their account), `api-key:ID`, `auth-key:ID`, `oauth-client:ID`, `federated-identity:ID` and
+    /// `session:ID`. `name:ID:NEW` and `address:ID:NEW` give a node another name or address.
     targets: Vec<String>,
 }
 

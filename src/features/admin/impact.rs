@@ -11,8 +11,8 @@ use quorumscale_state::apps::{self, App, Target, TargetHost};
 use quorumscale_state::people::assets::{Asset, AssetId};
 use quorumscale_state::people::{chain, local_user, offboarding, operators, suspension};
 use quorumscale_state::{
-    DnsName, DnsRecord, HostHealth, Node, NodeId, Owner, PreAuthKey, RecordData, Service, State, User, funnel_domains,
-    policy_names, trash,
+    AuthKeyId, DnsName, DnsRecord, HostHealth, Node, NodeId, Owner, PreAuthKey, RecordData, Service, State, User,
+    funnel_domains, policy_names, trash,
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -72,6 +72,8 @@ struct Change<'v> {
     /// The users whose accounts would be reset.
     reset: Vec<&'v User>,
     revoked: Vec<AssetId>,
+    /// The auth keys that would stop working.
+    auth_keys: BTreeSet<AuthKeyId>,
 }
 
 impl<'v> Change<'v> {
@@ -100,6 +102,7 @@ impl<'v> Change<'v> {
             Some(("api-key" | "oauth-client" | "federated-identity", _)) => {
                 self.revoked.push(AssetId::credential(target)?)
             }
+            Some(("auth-key", id)) => _ = self.auth_keys.insert(id.parse().ok()?),
             Some(("app", _)) => self.apps.push(apps::by_name(view, target)?),
             Some(("session", id)) => self.revoked.push(AssetId::Session(id.into())),
             None if target == "domain" => self.renames_domain = true,
@@ -166,7 +169,7 @@ impl<'v> Change<'v> {
             .flat_map(|user| suspension::depending_on(view, user));
         // Deleting or resetting a user revokes their API keys.
         let keeps_keys = self.users.is_empty() && self.reset.is_empty();
-        let known = known.filter(|asset| keeps_keys || !matches!(asset.id, AssetId::ApiKey(_)));
+        let known: Vec<_> = known.filter(|asset| keeps_keys || !matches!(asset.id, AssetId::ApiKey(_))).collect();
         let expired =
             self.reset.iter().filter(|_| view.has_current_rules()).flat_map(|user| {
                 view.nodes_of_user(user.id).filter(move |node| suspension::expires_on_reset(user, node))
@@ -175,9 +178,15 @@ impl<'v> Change<'v> {
         let leavers = self.users.iter().chain(&self.disabled).chain(&self.reset);
         let hosted = leavers.flat_map(|user| operators::tailnets_of(view, user.id));
         let hosted = hosted.chain(self.revoked.iter().flat_map(|id| operators::tailnets_below(view, id)));
+        let expiring: BTreeSet<_> =
+            self.nodes.values().filter_map(|node| view.key_expiring_with(node)).map(|key| key.id).collect();
         let is_usable = |key: &&PreAuthKey| {
-            let is_deleted = self.users.iter().any(|user| key.owner == Owner::User(user.id));
-            key.reusable && !is_deleted && key.expiration.is_none_or(|end| view.clock() < end)
+            let id = AssetId::AuthKey(key.id);
+            let ends = self.users.iter().any(|user| key.owner == Owner::User(user.id))
+                || self.auth_keys.contains(&key.id)
+                || expiring.contains(&key.id)
+                || known.iter().any(|asset| asset.id == id);
+            key.reusable && !ends && key.expiration.is_none_or(|end| view.clock() < end)
         };
         let reusable = self.nodes.values().filter_map(|node| Some(&**view.pre_auth_key(node.auth_key?)?));
         let reusable: BTreeSet<_> = reusable.filter(is_usable).map(|key| key.id).collect();
@@ -199,14 +208,19 @@ impl<'v> Change<'v> {
                 "A stolen node can join again until you expire the reusable auth key that it used",
                 reusable.into_iter().map(AssetId::AuthKey),
             ),
+            listing(
+                "Expires these auth keys, because revoked nodes joined with them",
+                expiring.into_iter().map(AssetId::AuthKey),
+            ),
             listing("Also disables these users, who have the same address", duplicates.iter().map(|user| &user.name)),
         ];
         // Each of these may be a program that stops, so none is left out.
-        sentences.extend(known.map(|it| Some(format!("Suspends {} until an admin adopts it.", named(it)))));
+        sentences.extend(known.into_iter().map(|it| Some(format!("Suspends {} until an admin adopts it.", named(it)))));
         let (keys, others): (Vec<_>, Vec<_>) = created.partition(|asset| matches!(asset.id, AssetId::AuthKey(_)));
-        sentences.extend(
-            others.into_iter().map(|it| Some(format!("Also revokes {}, which was created with it.", named(it)))),
-        );
+        sentences.extend(others.into_iter().map(|it| {
+            let verb = if it.id.is_destination() { "suspends" } else { "revokes" };
+            Some(format!("Also {verb} {}, which was created with it.", named(it)))
+        }));
         sentences.push(listing("Also revokes the auth keys that were created with it", keys.into_iter().map(named)));
         sentences
     }

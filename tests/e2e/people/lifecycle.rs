@@ -99,6 +99,7 @@ async fn offboarding_revokes_or_transfers_everything() {
     assert_eq!(count("robert"), 8);
     let plan = cluster.cli(1, "users offboard robert --dry-run --transfer node:1 --to carol --revoke node:3");
     assert!(plan.lines().any(|line| line.starts_with("- Deletes 1 node") && line.contains("workstation")), "{plan}");
+    assert!(!plan.contains("A stolen node"), "its key is revoked too: {plan}");
     let results =
         cluster.cli(1, "users offboard robert --force --transfer node:1,webhook:1 --to carol --revoke node:3");
     for line in ["Revoked auth-key:2", "Kept node:2 (server)", "Revoked node:3 (workstation)", "(eve@example.com)"] {

@@ -9,6 +9,7 @@ use crate::cli::users::lookup::id_of;
 use clap::Args;
 use quorumscale_api::people::lifecycle::{Offboarded, UserAsset, UserAssets};
 use quorumscale_api::route::V1;
+use quorumscale_state::people::assets::AssetId;
 use serde_json::json;
 
 #[derive(Debug, Args)]
@@ -45,9 +46,12 @@ pub(super) async fn run(context: &mut Context<'_>, args: Offboard) -> Result<(),
         None => format!("User {user} has no nodes, keys or other items."),
     };
     let revoked = owned.assets.iter().map(|asset| &asset.id).filter(|id| !args.transfer.contains(id));
-    let nodes: Vec<_> = revoked.chain(&args.revoke).filter(|id| id.starts_with("node:")).collect();
+    let nodes = revoked.chain(&args.revoke).filter(|id| id.starts_with("node:"));
+    // A transferred key stops too, until it has a new secret.
+    let keys = owned.assets.iter().map(|asset| &asset.id).chain(&args.revoke).filter(|id| id.starts_with("auth-key:"));
+    let targets: Vec<_> = nodes.chain(keys).collect();
     // A key that may only manage users has no preview.
-    let consequences = impact::list(&impact::fetch(context, &nodes).await.unwrap_or_default());
+    let consequences = impact::list(&impact::fetch(context, &targets).await.unwrap_or_default());
     let plan = [vec![plan], consequences].concat().join("\n");
     if args.dry_run {
         return context.show(plan, &owned);
@@ -75,7 +79,7 @@ impl Offboard {
         let UserAssets { assets, tagged_nodes, without_creator, precautions, lock_keys, .. } = owned;
         let mut table = Table::new(&["Item", "Name", "Action"]);
         for UserAsset { id, name } in assets {
-            let action = if self.transfer.contains(id) { "transfer" } else { "revoke" };
+            let action = if self.transfer.contains(id) { "transfer" } else { revocation(id) };
             table.row([id, name, action].map(Into::into).into());
         }
         for (list, kept) in
@@ -83,7 +87,7 @@ impl Offboard {
         {
             for UserAsset { id, name } in list {
                 let otherwise = precautions.get(id).map_or(kept, String::as_str);
-                let action = if self.revoke.contains(id) { "revoke" } else { otherwise };
+                let action = if self.revoke.contains(id) { revocation(id) } else { otherwise };
                 table.row([id, name, action].map(Into::into).into());
             }
         }
@@ -92,4 +96,9 @@ impl Offboard {
         }
         (assets.len() + tagged_nodes.len() + without_creator.len() + lock_keys.len() > 0).then_some(table)
     }
+}
+
+/// Names the effect of revoking an item.
+fn revocation(id: &str) -> &'static str {
+    if AssetId::credential(id).is_some_and(|id| id.is_destination()) { "suspend until adopted" } else { "revoke" }
 }

@@ -207,3 +207,22 @@ async fn last_admin_cannot_remove_their_group_from_the_roles() {
     assert!(response.status == 409 && response.text.contains("dana would be the last admin"), "{}", response.text);
     key.ok(&api, "PATCH", "/settings", admins(&["it", "ops"])).await;
 }
+
+#[tokio::test]
+async fn previews_and_results_of_offboarding_match_its_effects() {
+    let world = World::new();
+    world.user("carol").await;
+    let (network, key) = (world.network(), world.api_key(json!({"owner": "carol"})).await);
+    let values = json!({"smtp.host": "127.0.0.1", "smtp.from": "vpn@example.com"});
+    key.ok(&network, "PATCH", "/settings", json!({"values": values})).await;
+    world.log_in(1, &auth_key(&world, json!({"user": "1", "reusable": true})).await).await.unwrap();
+
+    for (targets, warns) in [(&["node:1"][..], true), (&["node:1", "auth-key:1"], false)] {
+        let preview = world.ok("POST", "/impact", json!({"targets": targets})).await.to_string();
+        assert_eq!(preview.contains("A stolen node"), warns, "{preview}");
+    }
+    let results = world.ok("POST", "/user/1/offboard", json!({})).await.to_string();
+    assert!(results.contains("Suspended mail-server:smtp"), "{results}");
+    let (_, error) = world.error("POST", "/emails/test", json!({"to": "erin@example.com"})).await;
+    assert!(error.contains("users adopt mail-server:smtp"), "{error}");
+}

@@ -9,6 +9,7 @@ use quorumscale_accounts::mail::{Letter, Mailer, OauthClient, Security};
 use quorumscale_cluster::WriteContext;
 use quorumscale_config::key;
 use quorumscale_state::outbox::{self, Delivery, Message, OutboxEdit, Topic};
+use quorumscale_state::people::{assets::AssetId, suspension};
 use quorumscale_state::{Caller, Command, User, request_key};
 use quorumscale_util::boxed;
 use quorumscale_util::email;
@@ -97,6 +98,8 @@ pub async fn send_test(options: &Options, to: &str) -> Result<(), OperationError
     const TIMEOUT: Duration = Duration::from_secs(12);
     let to = &email::parse(to).map_err(|error| OperationError::bad_request(error.to_string()))?;
     options.cluster.linearizable().await?;
+    suspension::check(&options.cluster.view(), &AssetId::MailServer)
+        .map_err(|suspended| OperationError::conflict(suspended.to_string()))?;
     let mailer = mailer(options)
         .ok_or_else(|| OperationError::conflict("email is not set up: set smtp.host and smtp.from in the settings"))?;
     let (id, text) = (random_hex::<16>(), format!("The server at {} can send email.\n", mailer.server_url));

@@ -20,6 +20,18 @@ pub struct Asset {
     pub name: String,
 }
 
+impl Asset {
+    /// Revokes this, and describes the result.
+    pub(super) fn revoke(&self, txn: &mut Transaction) -> Result<String, Refused> {
+        let Self { id, name } = self;
+        id.revoke(txn)?;
+        Ok(match id.is_destination() {
+            true => format!("Suspended {id} ({name}): check it, and run \"quorumscale users adopt {id}\""),
+            false => format!("Revoked {id} ({name})"),
+        })
+    }
+}
+
 #[derive(PartialEq, Eq, strum::Display)]
 pub enum AssetId {
     #[strum(to_string = "node:{0}")]
@@ -217,6 +229,11 @@ impl AssetId {
             self,
             Self::AuthKey(_) | Self::ApiKey(_) | Self::OauthClient(_) | Self::ScimToken(_) | Self::Webhook(_)
         ) || self.is_destination()
+    }
+
+    /// Returns true if this is a link, whose copies work for anyone and which cannot get a new secret.
+    pub fn is_link(&self) -> bool {
+        matches!(self, Self::Invitation(_) | Self::ReplicaInvitation(_) | Self::ShareLink(_))
     }
 
     /// Returns true if the cluster sends data to this, and its creator may control the receiving end.

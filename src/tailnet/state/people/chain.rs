@@ -42,8 +42,7 @@ pub fn descendants(state: &State, id: &AssetId) -> Vec<Asset> {
 }
 
 fn revoke_all(txn: &mut Transaction, assets: Vec<Asset>) -> Result<Vec<String>, Refused> {
-    let revoke = |Asset { id, name }| id.revoke(txn).map(|_| format!("Revoked {id} ({name})"));
-    let results = assets.into_iter().map(revoke).collect();
+    let results = assets.into_iter().map(|asset| asset.revoke(txn)).collect();
     console::end_invalid(txn);
     results
 }

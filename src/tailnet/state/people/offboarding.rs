@@ -57,6 +57,17 @@ fn counts_as_admin(state: &State, user: &User) -> bool {
     user.access.role == Role::Admin || person(state, user.id).role_before_removal == Some(Role::Admin)
 }
 
+/// Returns true for a secret that cannot be adopted.
+fn needs_replacement(state: &State, asset: &AssetId) -> bool {
+    state.has_current_rules() && (asset.is_link() || matches!(asset, AssetId::AppToken(_)))
+}
+
+/// Returns the node of a share.
+fn shared_node<'s>(state: &'s State, asset: &AssetId) -> Option<&'s Node> {
+    let AssetId::Share(id) = asset else { return None };
+    state.node(state.share(*id)?.terms.node).map(AsRef::as_ref)
+}
+
 /// Returns the trusted tailnet lock keys on a user's nodes. Only a signing node can remove them.
 pub fn lock_keys(state: &State, user: UserId) -> BTreeSet<String> {
     let is_trusted = |key: &_| state.lock_log().is_some_and(|log| log.keys().any(|trusted| trusted.public == *key));
@@ -82,9 +93,8 @@ impl Offboarding {
         for id in &self.revoke {
             assets.push(take(&mut unowned, id, &user).or_else(|_| take(&mut tagged, id, &user))?);
         }
-        for Asset { id, name } in assets {
-            id.revoke(txn)?;
-            results.push(format!("Revoked {id} ({name})"));
+        for asset in assets {
+            results.push(asset.revoke(txn)?);
         }
         if needs_precautions {
             results.extend(precautions::take(txn, user.id, unowned)?);
@@ -108,8 +118,7 @@ impl Offboarding {
 
     /// Returns true for the share of a node that this deletes or gives another owner.
     fn ends_with_node(&self, state: &State, asset: &AssetId) -> bool {
-        let AssetId::Share(id) = asset else { return false };
-        state.share(*id).and_then(|share| state.node(share.terms.node)).is_some_and(|node| {
+        shared_node(state, asset).is_some_and(|node| {
             node.owner == Owner::User(self.user) || self.revoke.contains(&AssetId::Node(node.id).to_string())
         })
     }
@@ -132,20 +141,16 @@ impl Offboarding {
                 continue;
             }
             // The person may have kept a copy of any link.
-            match asset.id {
-                _ if !txn.has_current_rules() => {}
-                AssetId::Invitation(_) | AssetId::ReplicaInvitation(_) => {
-                    results.push(format!("{id} is a link that {} may have kept: create a new one", user.name));
-                    assets.push(asset);
-                    continue;
-                }
-                AssetId::AppToken(_) => {
-                    results.push(format!("{id} is a token that {} may have kept: create a new one", user.name));
-                    assets.push(asset);
-                    continue;
-                }
-                AssetId::Share(share) => _ = AssetId::ShareLink(share).revoke(txn)?,
-                _ => {}
+            if needs_replacement(txn, &asset.id) {
+                let kind = if asset.id.is_link() { "link" } else { "token" };
+                results.push(format!("{id} is a {kind} that {} may have kept: create a new one", user.name));
+                assets.push(asset);
+                continue;
+            }
+            if let AssetId::Share(share) = asset.id
+                && txn.has_current_rules()
+            {
+                AssetId::ShareLink(share).revoke(txn)?;
             }
             if let AssetId::Node(node) = asset.id {
                 let domains = funnel_domains::of_node(txn, node);

@@ -80,7 +80,8 @@ export async function offboardUser(user) {
   ];
   const total = count(assets.length + taggedNodes.length, "item");
   const nodes = assets.map(({ id }) => id).filter((id) => id.startsWith("node:"));
-  const impact = nodes.length > 0 && (await consequences(nodes, "the machines"));
+  const keys = assets.map(({ id }) => id).filter((id) => id.startsWith("auth-key:"));
+  const impact = nodes.length > 0 && (await consequences([...nodes, ...keys], "the machines"));
   const description = [
     `This disables ${user.name} and deletes their sign-in methods. They own, created or could read ${total}.`,
     impact && [h("p", {}, "If you revoke all their machines:"), impact],
