@@ -9,6 +9,8 @@ const TAR_BLOCK: usize = 512;
 const MAX_BLOCKS: usize = 1 << 16;
 /// The size of the part of a ZIP file that is searched for its index, which is at the end.
 const ZIP_INDEX: u64 = 1 << 20;
+/// The size of an entry in that index, without its path.
+const ZIP_HEADER: usize = 46;
 /// The extensions of archives that cannot be read here.
 const OPAQUE: [&str; 7] = ["xz", "txz", "bz2", "tbz2", "7z", "gpg", "age"];
 
@@ -42,8 +44,8 @@ fn tar_lists(mut archive: impl Read, name: &str) -> Option<bool> {
         if number == 0 && !is_header {
             return Some(false);
         }
-        let file = path.split(|byte| *byte == 0).next()?.rsplit(|byte| *byte == b'/').next()?;
-        if is_header && file == name.as_bytes() && size.iter().any(|digit| (b'1'..=b'7').contains(digit)) {
+        let path = path.split(|byte| *byte == 0).next()?;
+        if is_header && is_named(path, name) && size.iter().any(|digit| (b'1'..=b'7').contains(digit)) {
             return Some(true);
         }
     }
@@ -54,5 +56,18 @@ fn zip_lists(mut file: File, name: &str) -> Option<bool> {
     let (start, mut index) = (file.metadata().ok()?.len().saturating_sub(ZIP_INDEX), Vec::new());
     file.seek(SeekFrom::Start(start)).ok()?;
     file.take(ZIP_INDEX).read_to_end(&mut index).ok()?;
-    Some(String::from_utf8_lossy(&index).contains(name))
+    Some((0..index.len()).filter_map(|at| zip_entry(&index[at..])).any(|path| is_named(path, name)))
+}
+
+/// Returns the path of a file that is not empty, if `bytes` start with its entry in a ZIP file's index.
+fn zip_entry(bytes: &[u8]) -> Option<&[u8]> {
+    let header = bytes.get(..ZIP_HEADER)?;
+    if !header.starts_with(b"PK\x01\x02") || header[24..28].iter().all(|byte| *byte == 0) {
+        return None;
+    }
+    bytes.get(ZIP_HEADER..ZIP_HEADER + usize::from(u16::from_le_bytes([header[28], header[29]])))
+}
+
+fn is_named(path: &[u8], name: &str) -> bool {
+    path.rsplit(|byte| matches!(*byte, b'/' | b'\\')).next() == Some(name.as_bytes())
 }
