@@ -11,11 +11,14 @@ use quorumscale_state::Time;
 use quorumscale_util::boxed;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
 
 /// Limits the search in a shared directory such as `/tmp`.
 const MAX_ENTRIES: usize = 1000;
 /// Reaches the database in `restore/DATE/var/lib/headscale` and in a copy of Docker's volumes.
 const MAX_DEPTH: usize = 8;
+/// Limits the search in all archives together, because the server's start waits for it.
+const ARCHIVE_TIMEOUT: Duration = Duration::from_secs(3);
 /// The endings of files that only show that a program has run, whatever they contain.
 const LOCKS: [&str; 3] = ["lock", ".lck", ".pid"];
 
@@ -47,7 +50,8 @@ pub async fn survey(sources: &Sources) -> Result<Found, ReadError> {
         HeadscaleDatabase::Sqlite(Some(path)) => {
             let files = [Some(path), sources.config.noise_private_key_path.as_ref(), Some(&sources.config_file)];
             let directories = files.into_iter().flatten().filter_map(|file| file.parent()).chain([path.as_path()]);
-            let (path, directories) = (path.clone(), Vec::from_iter(directories.map(Path::to_owned)));
+            let (path, mut directories) = (path.clone(), Vec::from_iter(directories.map(Path::to_owned)));
+            directories.dedup();
             let found = boxed::spawn_blocking(move || survey_file(&path, &directories)).await;
             Ok(found.unwrap_or_else(|error| std::panic::resume_unwind(error.into_panic()))?)
         }
@@ -71,6 +75,7 @@ fn survey_file(path: &Path, directories: &[PathBuf]) -> Result<Found, DatabaseEr
     let name = path.file_name().unwrap_or_default().to_string_lossy();
     // A backup can also have its date before the extension.
     let stem = path.file_stem().unwrap_or_default().to_string_lossy();
+    let deadline = Instant::now() + ARCHIVE_TIMEOUT;
     let is_trace = |other: &PathBuf| {
         let other_name = other.file_name().unwrap_or_default().to_string_lossy();
         match other_name.trim_start_matches('.').strip_prefix(&*name).and_then(|suffix| suffix.chars().next()) {
@@ -82,7 +87,7 @@ fn survey_file(path: &Path, directories: &[PathBuf]) -> Result<Found, DatabaseEr
             None if other != path && other_name.starts_with(&*stem) && other_name.contains(".sqlite.") => {
                 !is_blank(other)
             }
-            _ => other != path && (sqlite::is_from_headscale(other) || archive::has_database(other, &name)),
+            _ => other != path && (sqlite::is_from_headscale(other) || archive::has_database(other, &name, deadline)),
         }
     };
     // A volume may be mounted too high, or a backup unpacked with its full paths.
