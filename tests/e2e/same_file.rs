@@ -216,4 +216,11 @@ async fn cluster_is_not_healthy_until_every_listed_server_has_joined() {
     let status: Value = serde_json::from_str(&servers.ok(1, "cluster wait --timeout 90s -o json")).unwrap();
     assert_eq!(status["members"].as_array().map(Vec::len), Some(3), "{status}");
     servers.ok(1, "users create alice");
+
+    // A hosted tailnet puts the cluster in service.
+    servers.ok(1, "tailnets create acme");
+    servers.list(5);
+    servers.start(4);
+    servers.wait_for_voters(4, &[1, 2, 3, 4]).await;
+    servers.ok(4, "cluster wait --timeout 90s");
 }

@@ -77,6 +77,7 @@ pub(crate) use service::PodService;
 pub use size::{InvalidSize, MAX_REPLICAS, parse_size};
 pub use volume::{PREVIOUS, allow_bootstrap, has_left, request_recovery, request_rejoin, stored_id};
 
+use crate::import_hold::is_in_service;
 use crate::{Cluster, Options, RunningReplica, StartError};
 use std::sync::Arc;
 use tokio::sync::watch;
@@ -103,9 +104,11 @@ impl Cluster {
         self.replica.roster.get()?.awaited(&node.members(), &node.feed().removed())
     }
 
-    /// Returns why the cluster is not complete yet, with the remedy.
+    /// Returns why a new cluster is not complete yet, with the remedy. One that is in service can grow by one server at
+    /// a time, with a health check after each.
     pub fn formation_obstacle(&self) -> Option<String> {
-        self.awaited_servers().or_else(|| self.missing_evidence()).filter(|_| self.scope.is_none())
+        let is_new = !is_in_service(&self.root_view());
+        self.awaited_servers().filter(|_| is_new).or_else(|| self.missing_evidence()).filter(|_| self.scope.is_none())
     }
 
     /// Returns the `HOST:PORT` at which the other replicas reach this one.

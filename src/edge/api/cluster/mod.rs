@@ -182,7 +182,7 @@ pub struct ClusterAnswer {
     /// and in a hosted tailnet.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub generation: Option<u64>,
-    /// The reason and the remedy, if a configured server has not joined yet, or a new cluster waits for a replica.
+    /// The reason and the remedy, if a new cluster waits for a configured server.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub forming: Option<String>,
     /// The reason and the remedy, if new clients cannot connect to the server URL.
