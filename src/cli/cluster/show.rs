@@ -18,6 +18,9 @@ pub(super) fn status(answer: &ClusterAnswer, style: TableStyle, program: &str) -
     if answer.joins_fail.is_some() || answer.joins_degraded.is_some() && steps.is_empty() {
         steps.insert(0, "Next: follow the warning below about the address that clients use.".into());
     }
+    if let Some(obstacle) = answer.forming.as_ref().filter(|_| steps.is_empty() && status.outside.is_none()) {
+        steps.push(format!("The cluster is still forming, because {obstacle}."));
+    }
     for step in steps.iter().chain(&status.unstable) {
         text += &format!("{step}\n");
     }
