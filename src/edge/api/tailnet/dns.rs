@@ -14,12 +14,14 @@ use quorumscale_admin::dns::nameservers::configuration::DnsConfiguration;
 use quorumscale_admin::error::OperationError;
 use quorumscale_admin::{LocalSettings, dns};
 use quorumscale_cluster::WriteContext;
+use quorumscale_config::key;
 use quorumscale_dns::values::{self, ValueError};
 use quorumscale_dns::{Certificates, DnsSettings};
 use quorumscale_state::{DnsName, DnsRecord, Nameserver, State as View};
 use quorumscale_util::typed;
 use schemars::JsonSchema;
 use serde::Deserialize;
+use serde_json::Value;
 use std::sync::Arc;
 
 /// Returns the operations on DNS settings.
@@ -116,7 +118,11 @@ async fn show(State(options): State<Arc<Options>>, ReadState(view): ReadState, l
         value: record.value.clone(),
         ..Default::default()
     });
-    let records = view.dns().records.iter().map(|record| render_record(&view, &all, record)).chain(in_file).collect();
+    let written: Value = options.settings.get(&view, key::DNS_EXTRA_RECORDS);
+    let skipped =
+        written.as_array().into_iter().flatten().filter_map(|item| skipped_record(item, source("dns.extra_records")));
+    let in_cluster = view.dns().records.iter().map(|record| render_record(&view, &all, record));
+    let records = in_cluster.chain(in_file).chain(skipped).collect();
     let server = |source: &str, domain: Option<&str>, address: &str| types::Nameserver {
         address: address.into(),
         domain: domain.unwrap_or_default().into(),
@@ -146,6 +152,19 @@ async fn show(State(options): State<Arc<Options>>, ReadState(view): ReadState, l
 fn fault(domain: Option<&str>, address: &str) -> Option<ValueError> {
     let of_address = values::name_server(address).err().filter(|error| !matches!(error, ValueError::Doh { .. }));
     values::suffix(domain.unwrap_or_default()).err().or(of_address)
+}
+
+/// Returns an item of `dns.extra_records` as it was written, if it is invalid.
+fn skipped_record(item: &Value, source: &str) -> Option<types::DnsRecord> {
+    let get = |name: &str| match item.as_object().into_iter().flatten().find(|(it, _)| it.eq_ignore_ascii_case(name)) {
+        None | Some((_, Value::Null)) => String::new(),
+        Some((_, Value::String(text))) => text.clone(),
+        Some((_, other)) => other.to_string(),
+    };
+    let (name, kind, value) = (get("name"), get("type"), get("value"));
+    let error = values::address_record(&name, &kind, &value).err()?;
+    let warning = format!("clients do not receive this record: {error}");
+    Some(types::DnsRecord { name, public: false, source: source.into(), kind, value, warning })
 }
 
 fn render_record(view: &View, settings: &DnsSettings, record: &DnsRecord) -> types::DnsRecord {

@@ -248,3 +248,21 @@ async fn stored_name_server_that_is_skipped_is_listed_and_can_be_removed() {
     }
     assert_eq!(world.ok("GET", "/dns", Value::Null).await["nameservers"], json!([]));
 }
+
+#[tokio::test]
+async fn stored_record_that_is_skipped_is_listed() {
+    let world = World::new();
+    let records = json!([
+        {"name": "wiki.corp.example", "value": "192.0.2.1"},
+        {"Name": "www.corp.example", "Type": "CNAME", "Value": "wiki.corp.example"},
+        {"name": "*.corp.example", "value": "192.0.2.1"},
+    ]);
+    let values = [("dns.extra_records".to_owned(), Some(StoredValue::Json(records.to_string())))].into();
+    let edit = SettingsEdit { version: 0, values, core: None, removed_nameservers: Vec::new(), omitted_admins: None };
+    world.cluster.write(Command::EditSettings { edit }).await.unwrap();
+    let dns = world.ok("GET", "/dns", Value::Null).await;
+    let is_skipped = |record: &&Value| record["warning"].to_string().contains("clients do not receive this record");
+    let skipped = dns["records"].as_array().unwrap().iter().filter(is_skipped);
+    let names: Vec<&str> = skipped.map(|record| record["name"].as_str().unwrap()).collect();
+    assert_eq!(names, ["www.corp.example", "*.corp.example"], "{dns}");
+}
