@@ -79,7 +79,13 @@ impl Offboard {
         let UserAssets { assets, tagged_nodes, without_creator, precautions, lock_keys, .. } = owned;
         let mut table = Table::new(&["Item", "Name", "Action"]);
         for UserAsset { id, name } in assets {
-            let action = if self.transfer.contains(id) { "transfer" } else { revocation(id) };
+            let is_lost = owned.always_revoked.contains(id)
+                || owned.shared_nodes.get(id).is_some_and(|node| self.revoke.contains(node));
+            let action = match (self.transfer.contains(id), is_lost) {
+                (true, true) => "revoke (cannot be transferred)",
+                (true, false) => "transfer",
+                (false, _) => revocation(id),
+            };
             table.row([id, name, action].map(Into::into).into());
         }
         for (list, kept) in

@@ -13,7 +13,7 @@ use quorumscale_admin::error::OperationError;
 use quorumscale_admin::provider_move::{self, MovePlan, MoveRequest};
 use quorumscale_admin::{formats, users};
 use quorumscale_cluster::WriteContext;
-use quorumscale_state::people::assets::Asset;
+use quorumscale_state::people::assets::{Asset, AssetId};
 use quorumscale_state::people::offboarding::{self, Offboarding, Precaution};
 use quorumscale_state::people::renaming;
 use quorumscale_state::{Time, UserId};
@@ -59,6 +59,12 @@ pub(crate) fn operations() -> Vec<Operation> {
 #[serde(rename_all = "camelCase")]
 pub struct UserAssets {
     pub assets: Vec<UserAsset>,
+    /// The IDs of the assets that are revoked even if they are listed in `transfer`.
+    #[serde(default)]
+    pub always_revoked: Vec<String>,
+    /// The node of each share, by their IDs. A share is revoked with its node.
+    #[serde(default)]
+    pub shared_nodes: BTreeMap<String, String>,
     /// The tagged nodes that the user has added or used to own. They keep working unless they are listed in `revoke`.
     pub tagged_nodes: Vec<UserAsset>,
     /// For an admin, the credentials that depend on no person, such as those from the admin socket. They are revoked
@@ -124,9 +130,17 @@ async fn assets(Path(user): Path<String>, ReadState(view): ReadState) -> Result<
     };
     let without_creator = offboarding::without_creator(&view, &user);
     let precaution = |asset: &Asset| Some((asset.id.to_string(), Precaution::of(&asset.id)?.to_string()));
+    let owned = offboarding::assets(&view, &user);
+    let always_revoked = owned.iter().filter(|asset| offboarding::is_always_revoked(&view, user.id, &asset.id));
+    let shared_node = |asset: &Asset| {
+        let node = offboarding::shared_node(&view, &asset.id)?;
+        Some((asset.id.to_string(), AssetId::Node(node.id).to_string()))
+    };
     Ok(Json(UserAssets {
+        always_revoked: always_revoked.map(|asset| asset.id.to_string()).collect(),
+        shared_nodes: owned.iter().filter_map(shared_node).collect(),
         precautions: without_creator.iter().filter_map(precaution).collect(),
-        assets: render(offboarding::assets(&view, &user)),
+        assets: render(owned),
         tagged_nodes: render(offboarding::tagged_nodes(&view, user.id)),
         without_creator: render(without_creator),
         is_named_in_policy: renaming::breaks_policy(&view, &user),

@@ -217,6 +217,9 @@ async fn previews_and_results_of_offboarding_match_its_effects() {
     key.ok(&network, "PATCH", "/settings", json!({"values": values})).await;
     world.log_in(1, &auth_key(&world, json!({"user": "1", "reusable": true})).await).await.unwrap();
 
+    let invite = text(&key.ok(&network, "POST", "/invites", json!({"name": "dana"})).await, "/id");
+    let assets = world.ok("GET", "/user/1/assets", Value::Null).await;
+    assert_eq!(assets["alwaysRevoked"], json!([format!("invitation:{invite}")]));
     for (targets, warns) in [(&["node:1"][..], true), (&["node:1", "auth-key:1"], false)] {
         let preview = world.ok("POST", "/impact", json!({"targets": targets})).await.to_string();
         assert_eq!(preview.contains("A stolen node"), warns, "{preview}");

@@ -57,13 +57,18 @@ fn counts_as_admin(state: &State, user: &User) -> bool {
     user.access.role == Role::Admin || person(state, user.id).role_before_removal == Some(Role::Admin)
 }
 
+/// Returns true if offboarding revokes one of a user's [`assets()`] even if it is chosen for the transfer.
+pub fn is_always_revoked(state: &State, user: UserId, asset: &AssetId) -> bool {
+    needs_replacement(state, asset) || shared_node(state, asset).is_some_and(|node| node.owner == Owner::User(user))
+}
+
 /// Returns true for a secret that cannot be adopted.
 fn needs_replacement(state: &State, asset: &AssetId) -> bool {
     state.has_current_rules() && (asset.is_link() || matches!(asset, AssetId::AppToken(_)))
 }
 
 /// Returns the node of a share.
-fn shared_node<'s>(state: &'s State, asset: &AssetId) -> Option<&'s Node> {
+pub fn shared_node<'s>(state: &'s State, asset: &AssetId) -> Option<&'s Node> {
     let AssetId::Share(id) = asset else { return None };
     state.node(state.share(*id)?.terms.node).map(AsRef::as_ref)
 }
