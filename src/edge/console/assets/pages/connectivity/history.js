@@ -38,8 +38,10 @@ export function trafficHistory({ node, hours }) {
     const area = svg("rect", { class: "connectivity-hour", x, width: 1, height: HEIGHT });
     return svg("g", {}, svg("title", {}, `${clock(Date.parse(time))}: ${amounts}`), area, parts);
   });
+  /** @param {keyof Bytes} path Only relayed traffic is counted while no one is looking. */
+  const total = (path) => (node.bytes[path] > 0 || path === "relay" ? size(node.bytes[path]) : "none measured");
   return [
-    legend(PATHS.map(([path, label]) => [path, label, size(node.bytes[path])])),
+    legend(PATHS.map(([path, label]) => [path, label, total(path)])),
     drawing("connectivity-traffic", "Traffic for each hour", `0 0 ${hours.length} ${HEIGHT}`, bars),
     h(
       "div",
