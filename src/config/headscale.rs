@@ -101,11 +101,12 @@ pub enum PostgresTls {
 }
 
 impl PostgresTls {
-    /// Parses a libpq SSL mode, or a boolean in one of Go's spellings. True selects libpq's default, which is `prefer`.
+    /// Parses a libpq SSL mode, or a boolean in one of Go's spellings. Headscale reads true as `prefer`, but whoever
+    /// wrote it expects that the password is never sent in plain text.
     fn parse(text: &str) -> Self {
         match text.to_ascii_lowercase().as_str() {
             "disable" | "false" | "f" | "0" => Self::Disabled,
-            "" | "allow" | "prefer" | "true" | "t" | "1" => Self::Preferred,
+            "" | "allow" | "prefer" => Self::Preferred,
             _ => Self::Required,
         }
     }
@@ -230,10 +231,10 @@ mod tests {
         for text in ["disable", "false", "False", "F", "0"] {
             assert_eq!(PostgresTls::parse(text), PostgresTls::Disabled, "{text}");
         }
-        for text in ["", "allow", "prefer", "true", "True", "t", "1"] {
+        for text in ["", "allow", "prefer"] {
             assert_eq!(PostgresTls::parse(text), PostgresTls::Preferred, "{text}");
         }
-        for text in ["require", "verify-ca", "verify-full", "verify_full"] {
+        for text in ["true", "True", "t", "1", "require", "verify-ca", "verify-full", "verify_full"] {
             assert_eq!(PostgresTls::parse(text), PostgresTls::Required, "{text}");
         }
     }

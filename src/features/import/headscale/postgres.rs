@@ -169,7 +169,7 @@ fn explain(error: &dyn std::error::Error) -> String {
     let remedies = [
         ("no encryption", "if the server requires TLS, set database.postgres.ssl or the URL's sslmode to prefer"),
         ("does not support TLS", "set database.postgres.ssl or the URL's sslmode to disable"),
-        ("certificate", "set SSL_CERT_FILE to the server's CA certificate"),
+        ("certificate", "set SSL_CERT_FILE to the server's CA certificate, or the SSL mode to prefer"),
         ("lookup address", "use a hostname that this machine can resolve: --db postgres://USER:PASSWORD@HOST/DATABASE"),
         ("error connecting", "use an address that this machine can reach: --db postgres://USER:PASSWORD@HOST/DATABASE"),
         ("password", "put the password in the URL or in PGPASSWORD"),
