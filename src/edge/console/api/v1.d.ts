@@ -2564,10 +2564,14 @@ export interface components {
       name: string;
     };
     UserAssets: {
+      alwaysRevoked: string[];
       assets: components["schemas"]["UserAsset"][];
       isNamedInPolicy: boolean;
       lockKeys: string[];
       precautions: {
+        [key: string]: string;
+      };
+      sharedNodes: {
         [key: string]: string;
       };
       taggedNodes: components["schemas"]["UserAsset"][];
