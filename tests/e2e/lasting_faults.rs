@@ -169,7 +169,7 @@ async fn low_disks_still_serve_nodes_backups_and_revocations() {
         rustix::fs::fallocate(ballast, rustix::fs::FallocateFlags::empty(), 0, cluster.disk(id).free() - (40 << 20))
             .unwrap();
     }
-    cluster.status_contains(1, "is read-only, 0 of 3", true).await;
+    cluster.status_contains(1, "accepts only essential writes, such as revocations, 0 of 3", true).await;
     cluster.refuses(1, "users create carol", "There is still room for existing nodes");
     laptop.restart().await;
     eventually("the client has a stream", TIMEOUT, || laptop.is_connected()).await;
