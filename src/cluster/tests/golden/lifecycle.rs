@@ -226,7 +226,14 @@ fn restoring_undoes_everything_but_revocations() {
             let Some(undone) = after(&deleted, Command::Trash(TrashEdit::Restore(vec![target.clone()]))) else {
                 panic!("cannot restore {target} at {}", state.index());
             };
-            assert_eq!(&expected ^ &lasting(&undone), BTreeSet::new(), "{target} at {}", state.index());
+            let mut differences = &expected ^ &lasting(&undone);
+            // A deletion is remembered until the user is admitted again.
+            if let Some(user) = undone.users().find(|user| user.suspended && format!("user:{}", user.id) == target) {
+                let enabled = after(&undone, Command::SetUserDisabled { user: user.id, disabled: false }).unwrap();
+                let remaining = lasting(&enabled);
+                differences.retain(|row| !row.starts_with("deleted_logins ") || remaining.contains(row));
+            }
+            assert_eq!(differences, BTreeSet::new(), "{target} at {}", state.index());
             restored += 1;
         }
     }
