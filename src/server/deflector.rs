@@ -17,8 +17,8 @@ use tokio::time::sleep;
 const CLOSED: Duration = Duration::from_millis(900);
 /// Long enough for that retransmission. Clients before 1.90 retry a rejected upgrade only after their 10-second timeout,
 /// so a cycle that divides 10 seconds would let every retry through. With this one, the third attempt is deflected at
-/// the latest.
-const OPEN: Duration = Duration::from_millis(1420);
+/// the latest, as long as the client's backoff is short. A request for the server's key therefore waits just as long.
+const OPEN: Duration = quorumscale_control::KEY_TIMEOUT;
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
 #[derive(Clone)]
@@ -101,6 +101,25 @@ mod tests {
             for backoff in 0..=180 {
                 let mut attempts = (0..3).map(|attempt| start + attempt * (10_000 + backoff));
                 assert!(attempts.any(is_ignored), "first attempt at {start} ms, backoff of {backoff} ms");
+            }
+        }
+    }
+
+    #[test]
+    fn replica_without_keys_delays_an_old_client_for_at_most_two_timeouts() {
+        // The client's backoff is 10 ms times the square of its failures, and varies by half.
+        for unit in 5..=15 {
+            for start in 0..(CLOSED + OPEN).as_millis() {
+                let (mut time, mut failures) = (start, 0);
+                for until_failure in [quorumscale_control::KEY_TIMEOUT.as_millis(), 10_000] {
+                    while !is_ignored(time) {
+                        failures += 1;
+                        time += until_failure + unit * failures * failures;
+                    }
+                    // It tries the next address.
+                    time += 300;
+                }
+                assert!(time - start < 25_000, "first attempt at {start} ms, backoff unit of {unit} ms");
             }
         }
     }

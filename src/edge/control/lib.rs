@@ -42,6 +42,7 @@ pub mod well_known;
 pub use cork::{Cork, Corked};
 pub use machine::login_url::ViaFormerUrl;
 pub use reuse::ViaTls;
+pub use server_key::KEY_TIMEOUT;
 // For the join check, the simulated clients in `quorumscale-swarm` and benchmarks; not a stable interface.
 pub use noise::{InitiateError, Initiator, RecordEncryptor, respond};
 

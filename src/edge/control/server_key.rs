@@ -8,9 +8,13 @@ use http::{HeaderMap, StatusCode, header};
 use quorumscale_cluster::succession::{self, Carrier};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
+use std::time::Duration;
 
 /// The first capability version that supports Noise.
 const FIRST_NOISE_VERSION: u32 = 39;
+/// How long a replica without keys waits for them before it refuses a client. Each refusal lengthens the client's
+/// backoff, also for its later attempts to connect.
+pub const KEY_TIMEOUT: Duration = Duration::from_millis(1420);
 
 #[derive(Deserialize)]
 pub(super) struct Parameters {
@@ -48,6 +52,10 @@ pub(super) async fn get(
     let is_probe = headers.get(header::USER_AGENT).is_some_and(|agent| agent == "quorumscale-probe");
     if !is_probe {
         shared.cluster.request_noise_key().await;
+        let mut applied = shared.cluster.applied();
+        let initialized =
+            async { while shared.cluster.view().server_keys().is_none() && applied.changed().await.is_ok() {} };
+        _ = tokio::time::timeout(KEY_TIMEOUT, initialized).await;
     }
     let view = shared.cluster.view();
     let Some(keys) = view.server_keys() else {
