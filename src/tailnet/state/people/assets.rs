@@ -93,9 +93,8 @@ pub(super) fn select(state: &State, user: Option<&User>, matches: &dyn Fn(&Issua
 
 /// Returns the credentials that depend on no person, such as those from the admin socket.
 pub(super) fn without_creator(state: &State) -> Vec<Asset> {
-    let has_person = |it: &Issuance| !it.people.is_empty() || !it.operators.is_empty();
     select_by_id(state, None, &|id| {
-        !issuance::of(state, id).is_some_and(has_person) && suspension::is_adoptable(state, id)
+        !issuance::of(state, id).is_some_and(Issuance::depends_on_person) && suspension::is_adoptable(state, id)
     })
 }
 

@@ -52,6 +52,9 @@ pub(crate) struct Issuance {
     /// Those of them who have since lost their rights.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub former_operators: BTreeSet<UserId>,
+    /// Former cluster operators who may know the secret. Only set if the creator is unknown.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub departed_operators: BTreeSet<UserId>,
     /// The rows of the default tailnet's credentials that this one was created with.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub operator_issuers: BTreeSet<String>,
@@ -166,6 +169,10 @@ impl Issuance {
         self.is_exposed || !self.former_operators.is_empty() || self.notice.is_some_and(|it| it.end.is_none())
     }
 
+    pub(super) fn depends_on_person(&self) -> bool {
+        !self.people.is_empty() || !self.operators.is_empty()
+    }
+
     pub(super) fn role_limit(&self, state: &State) -> Option<Role> {
         if self.is_blocked() {
             return None;
@@ -194,6 +201,7 @@ impl Issuance {
         self.demoted.extend(editor.demoted);
         self.excused.extend(editor.excused);
         self.operators.extend(editor.operators);
+        self.departed_operators.extend(editor.departed_operators);
         self.operator_issuers.extend(editor.operator_issuers);
         self.possible_creators.extend(editor.possible_creators);
         self.notice = self.notice.or(editor.notice);

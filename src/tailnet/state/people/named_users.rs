@@ -50,7 +50,7 @@ pub(super) fn reconcile(txn: &mut Transaction) {
     }
     for NamingKey { id, user, is_imported } in keys(txn, &|user| has_access.contains_key(&user)) {
         if has_access[&user] {
-            issuance::edit_row(txn, &id.row(), |it| it.notice = it.notice.filter(|it| it.doubt != Doubt::NamedUser));
+            notice::end(txn, &id.row(), Doubt::NamedUser);
         } else if is_imported {
             notice::give(txn, &id.row(), Doubt::NamedUser);
         } else {

@@ -5,7 +5,7 @@
 
 use super::assets::AssetId;
 use super::issuance::{self, Issuance};
-use super::{operators, suspension};
+use super::{operators, suspension, unknown_creators};
 use crate::apply::Transaction;
 use crate::table::{Handover, Issuances};
 use crate::{Refused, State, Time};
@@ -28,6 +28,8 @@ pub(crate) enum Doubt {
     OpenTrust,
     #[strum(to_string = "its user no longer has access")]
     NamedUser,
+    #[strum(to_string = "a former cluster operator may know its secret")]
+    DepartedOperator,
 }
 
 /// Starts the notice of the credential in a row, unless it has one.
@@ -36,6 +38,32 @@ pub(super) fn give(txn: &mut Transaction, row: &str, doubt: Doubt) {
     issuance::edit_row(txn, row, |issuance| _ = issuance.notice.get_or_insert(Notice { doubt, end: Some(end) }));
     if suspension::handover_end(txn).is_none() {
         txn.put::<Handover>((), end);
+    }
+}
+
+/// Ends a notice that was given for `doubt`, unless another possible creator has also left.
+pub(super) fn withdraw(state: &State, issuance: &mut Issuance, doubt: Doubt) {
+    let Some(notice) = issuance.notice.filter(|it| it.doubt == doubt) else { return };
+    let remaining = if issuance.departed_operators.is_empty() {
+        let has_leaver = issuance.possible_creators.iter().any(|id| !unknown_creators::is_admin(state, *id));
+        has_leaver.then_some(Doubt::UnknownCreator)
+    } else {
+        Some(Doubt::DepartedOperator)
+    };
+    issuance.notice = remaining.map(|doubt| Notice { doubt, ..notice });
+}
+
+/// Applies [`withdraw`] to the credential in a row.
+pub(super) fn end(txn: &mut Transaction, row: &str, doubt: Doubt) {
+    let Some(mut issuance) = txn.tables.issuances.get(row).map(|it| Issuance::clone(it)) else { return };
+    withdraw(txn, &mut issuance, doubt);
+    txn.put::<Issuances>(row.to_owned(), issuance);
+}
+
+/// Stops the timer if no credential waits for it.
+pub(super) fn unschedule(txn: &mut Transaction) {
+    if txn.tables.issuances.values().all(|it| it.notice.is_none() && it.excused.is_empty()) {
+        txn.delete::<Handover>(&());
     }
 }
 
@@ -62,7 +90,7 @@ pub(super) fn follow_trust(state: &State, id: &AssetId, issuance: &mut Issuance)
     if let AssetId::FederatedIdentity(id) = id
         && state.federated_identity(id).is_some_and(|it| it.trust.owner_problem().is_none())
     {
-        issuance.notice = issuance.notice.filter(|it| it.doubt != Doubt::OpenTrust);
+        withdraw(state, issuance, Doubt::OpenTrust);
     }
 }
 

@@ -6,7 +6,9 @@ pub use precautions::Precaution;
 
 use super::assets::{Asset, AssetId};
 use super::issuance::{self, Issuance};
-use super::{Person, accounts, assets, creators, directory, edit_person, find, local_user, person, suspension};
+use super::{
+    Person, accounts, assets, creators, directory, edit_person, find, local_user, operators, person, suspension,
+};
 use crate::apply::{Edited, Transaction};
 use crate::{Done, Node, Owner, Refused, Role, State, User, UserConflict, UserId, funnel_domains, people, user};
 use serde::{Deserialize, Serialize};
@@ -91,7 +93,8 @@ impl Offboarding {
         let user = find(txn, self.user)?;
         let (mut assets, mut tagged) = (assets(txn, &user), tagged_nodes(txn, user.id));
         let (mut unowned, lock_keys) = (without_creator(txn, &user), lock_keys(txn, user.id));
-        let needs_precautions = !unowned.is_empty() || txn.has_current_rules() && counts_as_admin(txn, &user);
+        let is_admin = txn.has_current_rules() && counts_as_admin(txn, &user);
+        let needs_precautions = is_admin || !unowned.is_empty();
         txn.offboarded = Some(user.id);
         user::set_disabled(txn, user.id, true)?;
         let mut results = self.transfer(txn, &user, &mut assets)?;
@@ -102,10 +105,18 @@ impl Offboarding {
             results.push(asset.revoke(txn)?);
         }
         if needs_precautions {
-            results.extend(precautions::take(txn, user.id, unowned)?);
+            results.extend(precautions::take(txn, user.id, unowned));
             // This also reaches the hosted tailnets if the admin was already disabled.
             super::unknown_creators::after_leaving(txn, user.id);
         }
+        if is_admin {
+            operators::suspect(txn, user.id, &BTreeSet::new());
+        }
+        results.extend(operators::affected_tailnets(txn, user.id).into_iter().map(|name| {
+            format!(
+                "Credentials in tailnet {name} stop within 14 days unless they are adopted: run \"quorumscale --tailnet {name} users orphans\""
+            )
+        }));
         results.extend(tagged.iter().map(|Asset { id, name }| format!("Kept {id} ({name}), which is tagged")));
         results.extend(
             lock_keys.iter().map(|key| format!("Still trusted: run \"tailscale lock remove {key}\" on a signing node")),

@@ -6,7 +6,7 @@
 use super::assets::{self, Asset, AssetId};
 use super::issuance::{self, Issuance};
 use super::notice::{self, Doubt, Notice};
-use super::{chain, mail_server, suspension};
+use super::{chain, mail_server, suspension, unknown_creators};
 use crate::apply::Transaction;
 use crate::credential::console;
 use crate::table::Issuances;
@@ -52,8 +52,12 @@ pub(crate) fn forget(txn: &mut Transaction) {
     // The mail server is an operator's setting, which an import leaves behind.
     issuance::store(txn, &AssetId::MailServer, Issuance::default());
     for (row, stored) in txn.tables.issuances.clone().iter() {
-        let (operators, operator_issuers) = Default::default();
-        let issuance = Issuance { operators, operator_issuers, ..Issuance::clone(stored) };
+        let (operators, departed_operators, operator_issuers) = Default::default();
+        let mut issuance = Issuance { operators, departed_operators, operator_issuers, ..Issuance::clone(stored) };
+        if !stored.departed_operators.is_empty() {
+            // No operator of this cluster can end that notice by returning.
+            issuance.notice = stored.notice.map(|it| Notice { doubt: Doubt::UnknownOperator, ..it });
+        }
         if issuance != **stored {
             txn.put::<Issuances>(row.clone(), issuance);
         }
@@ -116,6 +120,18 @@ pub(crate) fn keep_suspensions(txn: &mut Transaction, replaced: &State) -> Outco
             has_changed = true;
         }
     }
+    if replaced.tables.issuances.values().any(|it| !it.departed_operators.is_empty()) {
+        unknown_creators::close_socket_sessions(txn);
+    }
+    for row in unknown_creators::doubtful_rows(txn) {
+        if let Some(current) = replaced.tables.issuances.get(&row).filter(|it| !it.departed_operators.is_empty()) {
+            issuance::edit_row(txn, &row, |issuance| {
+                issuance.departed_operators.clone_from(&current.departed_operators);
+                issuance.notice = current.notice.or(issuance.notice);
+            });
+            has_changed = true;
+        }
+    }
     notice::schedule(txn);
     if has_changed { end_blocked(txn) } else { Ok(Done::Nothing) }
 }
@@ -123,6 +139,13 @@ pub(crate) fn keep_suspensions(txn: &mut Transaction, replaced: &State) -> Outco
 /// Returns the hosted tailnets with credentials whose secrets an operator may know.
 pub fn tailnets_of(root: &State, user: UserId) -> impl Iterator<Item = &State> {
     tailnets_with(root, move |it| it.operators.contains(&user))
+}
+
+/// Returns the names of the hosted tailnets with credentials that stop because an operator has left.
+pub(super) fn affected_tailnets(root: &State, user: UserId) -> Vec<String> {
+    let matches = |it: &Issuance| it.operators.contains(&user) || it.departed_operators.contains(&user);
+    let affected = tailnets_with(root, matches).filter(|state| !assets::select(state, None, &matches).is_empty());
+    affected.filter_map(|state| Some(state.tailnet()?.name.clone())).collect()
 }
 
 /// Returns the hosted tailnets with credentials that were created with one of the default tailnet, directly or not.
@@ -138,14 +161,14 @@ fn tailnets_with(root: &State, matches: impl Fn(&Issuance) -> bool) -> impl Iter
 /// Suspends the credentials that were created with the `revoked` rows. Deleting them would cost a tenant their settings.
 pub(super) fn after_revocation(root: &mut Transaction, revoked: &BTreeSet<String>, spared: &BTreeSet<String>) {
     let matches = |it: &Issuance| !it.operator_issuers.is_disjoint(revoked) && it.operator_issuers.is_disjoint(spared);
-    edit_where(root, &matches, &|issuance| issuance.is_exposed = true);
+    edit_where(root, &matches, &|_, issuance| issuance.is_exposed = true);
 }
 
 /// Gives notice to the credentials that were created with those in `rows`.
 pub(super) fn give_notice(root: &mut Transaction, rows: &BTreeSet<String>) {
     let notice = Notice { doubt: Doubt::UnknownOperator, end: Some(root.now() + suspension::HANDOVER) };
     let matches = |it: &Issuance| it.notice.is_none() && !it.operator_issuers.is_disjoint(rows);
-    edit_where(root, &matches, &|issuance| issuance.notice = Some(notice));
+    edit_where(root, &matches, &|_, issuance| issuance.notice = Some(notice));
 }
 
 /// Undoes [`give_notice`].
@@ -153,7 +176,34 @@ pub(super) fn end_notice(root: &mut Transaction, rows: &BTreeSet<String>) {
     let matches = |it: &Issuance| {
         it.notice.is_some_and(|notice| notice.doubt == Doubt::UnknownOperator) && !it.operator_issuers.is_disjoint(rows)
     };
-    edit_where(root, &matches, &|issuance| issuance.notice = None);
+    edit_where(root, &matches, &|state, issuance| notice::withdraw(state, issuance, Doubt::UnknownOperator));
+}
+
+/// Gives notice to the hosted tailnets' secrets that depend on no person, and closes the admin socket's sessions there.
+/// Secrets that were created with the default tailnet's `spared` rows are left out.
+pub(super) fn suspect(root: &mut Transaction, operator: UserId, spared: &BTreeSet<String>) {
+    let affected = root.all_tailnets().skip(1).filter(|state| !unknown_creators::doubtful_rows(state).is_empty());
+    let ids: Vec<_> = affected.map(State::tailnet_id).collect();
+    for id in ids {
+        _ = tailnets::apply::within(root, id, &mut |txn| {
+            unknown_creators::close_socket_sessions(txn);
+            for row in unknown_creators::doubtful_rows(txn) {
+                if txn.tables.issuances.get(&row).is_none_or(|it| it.operator_issuers.is_disjoint(spared)) {
+                    issuance::edit_row(txn, &row, |it| _ = it.departed_operators.insert(operator));
+                    notice::give(txn, &row, Doubt::DepartedOperator);
+                }
+            }
+            Ok(Done::Nothing)
+        });
+    }
+}
+
+/// Ends the notices of [`suspect`] that wait for no other operator.
+pub(super) fn after_return(root: &mut Transaction, operator: UserId) {
+    edit_where(root, &|it| it.departed_operators.contains(&operator), &|state, issuance| {
+        issuance.departed_operators.remove(&operator);
+        notice::withdraw(state, issuance, Doubt::DepartedOperator);
+    });
 }
 
 pub(super) fn follow_user(root: &mut Transaction, user: UserId) {
@@ -174,8 +224,9 @@ pub(super) fn after_reset(root: &mut Transaction, user: UserId) {
 }
 
 pub(super) fn follow_merge(root: &mut Transaction, from: UserId, into: UserId) {
-    edit(root, from, &|issuance| {
-        for users in [&mut issuance.operators, &mut issuance.former_operators] {
+    let matches = |it: &Issuance| it.operators.contains(&from) || it.departed_operators.contains(&from);
+    edit_where(root, &matches, &|_, issuance| {
+        for users in [&mut issuance.operators, &mut issuance.former_operators, &mut issuance.departed_operators] {
             if users.remove(&from) {
                 users.insert(into);
             }
@@ -184,21 +235,22 @@ pub(super) fn follow_merge(root: &mut Transaction, from: UserId, into: UserId) {
 }
 
 fn edit(root: &mut Transaction, user: UserId, change: &dyn Fn(&mut Issuance)) {
-    edit_where(root, &|it| it.operators.contains(&user), change);
+    edit_where(root, &|it| it.operators.contains(&user), &|_, issuance| change(issuance));
 }
 
 /// Changes the matching issuances in all hosted tailnets.
-fn edit_where(root: &mut Transaction, matches: &dyn Fn(&Issuance) -> bool, change: &dyn Fn(&mut Issuance)) {
+fn edit_where(root: &mut Transaction, matches: &dyn Fn(&Issuance) -> bool, change: &dyn Fn(&State, &mut Issuance)) {
     let ids: Vec<_> = tailnets_with(root, matches).map(State::tailnet_id).collect();
     for id in ids {
         // A refusal in one tailnet must not keep the operator from being disabled.
         _ = tailnets::apply::within(root, id, &mut |txn| {
             for (row, stored) in txn.tables.issuances.clone().iter().filter(|(_, it)| matches(it)) {
                 let mut issuance = Issuance::clone(stored);
-                change(&mut issuance);
+                change(txn, &mut issuance);
                 txn.put::<Issuances>(row.clone(), issuance);
             }
             notice::schedule(txn);
+            notice::unschedule(txn);
             end_blocked(txn)
         });
     }

@@ -1,15 +1,17 @@
 //! Handles the credentials without a recorded creator, which come from the admin socket, an import or an earlier release.
 //!
 //! Any admin may have created one, so it gets [`notice`] when one of them leaves. The notice ends when all of them are
-//! admins again.
+//! admins again. Cluster operators count as admins of every hosted tailnet.
 
+use super::assets::AssetId;
 use super::issuance::{self, Issuance};
 use super::notice::{self, Doubt};
 use super::offboarding::Precaution;
 use super::{assets, chain, directory, operators, suspension};
 use crate::apply::Transaction;
-use crate::table::People;
-use crate::{Actor, AuditTarget, Refused, Role, State, UserConflict, UserId};
+use crate::credential::console;
+use crate::table::{ConsoleSessions, People};
+use crate::{Actor, AuditTarget, ConsoleSession, Credential, Issuer, Refused, Role, State, UserConflict, UserId};
 use std::collections::BTreeSet;
 
 /// Records the admins as the possible creators of an earlier release's credentials whose origin the audit log doesn't
@@ -83,7 +85,8 @@ pub(super) fn follow_user(txn: &mut Transaction, id: UserId) -> Result<(), Refus
     Ok(())
 }
 
-/// Records an admin who loses their role as a possible creator of the secrets that depend on no person.
+/// Records a departing admin as a possible creator of the secrets without an owner, and closes the
+/// admin socket's sessions.
 ///
 /// The credential that makes the change is left out, with its chain. It must be able to undo the change and to adopt
 /// the others, even if no admin remains.
@@ -94,13 +97,57 @@ pub(super) fn suspect(txn: &mut Transaction, admin: UserId) {
     let caller = Issuance::by_caller(txn).0;
     let own = if caller.people.is_empty() { BTreeSet::from_iter(caller.issuers) } else { BTreeSet::new() };
     let own = chain::with_descendants(txn, own);
+    close_socket_sessions(txn);
     for asset in assets::without_creator(txn) {
-        let row = asset.id.row();
-        let is_doubtful = Precaution::of(&asset.id).is_some() && !own.contains(&row);
-        issuance::edit_row(txn, &row, |it| {
-            it.former_admins.insert(admin);
-            it.possible_creators.extend(is_doubtful.then_some(admin));
-        });
+        issuance::edit_row(txn, &asset.id.row(), |it| _ = it.former_admins.insert(admin));
+    }
+    for row in doubtful_rows(txn).difference(&own) {
+        issuance::edit_row(txn, row, |it| _ = it.possible_creators.insert(admin));
+    }
+    operators::suspect(txn, admin, &own);
+}
+
+/// Returns the rows of the secrets and sessions that give access and depend on no person.
+pub(super) fn doubtful_rows(state: &State) -> BTreeSet<String> {
+    let secrets = assets::without_creator(state).into_iter().map(|it| it.id).filter(|id| Precaution::of(id).is_some());
+    // A session that was opened with a key would otherwise escape that key's notice.
+    let sessions = ownerless_sessions(state).into_iter().map(|it| AssetId::Session(it.id.clone()));
+    secrets.chain(sessions).map(|id| id.row()).collect()
+}
+
+fn ownerless_sessions(state: &State) -> Vec<&ConsoleSession> {
+    let mut all: Vec<&ConsoleSession> = state.console_sessions().map(AsRef::as_ref).collect();
+    all.retain(|session| {
+        let issuance = issuance::of(state, &AssetId::Session(session.id.clone()));
+        session.issuer.is_some() && !issuance.is_some_and(Issuance::depends_on_person)
+    });
+    all
+}
+
+/// Closes the admin socket's sessions and links that depend on no person, except the one that the caller's needs.
+pub(super) fn close_socket_sessions(txn: &mut Transaction) {
+    let own = match &txn.caller.credential {
+        Some(Credential::Session(id, _)) => Some(first_session(txn, id)),
+        _ => None,
+    };
+    let sessions = ownerless_sessions(txn).into_iter();
+    let closed: Vec<String> = sessions
+        .filter(|it| it.issuer == Some(Issuer::Socket) && own != Some(it.id.as_str()))
+        .map(|it| it.id.clone())
+        .collect();
+    for id in &closed {
+        txn.delete::<ConsoleSessions>(id);
+    }
+    if !closed.is_empty() {
+        console::end_invalid(txn);
+    }
+}
+
+/// Returns the ID of the session at the start of a chain of sign-in links.
+fn first_session<'s>(state: &'s State, id: &'s str) -> &'s str {
+    match state.console_session(id).and_then(|it| it.issuer.as_ref()) {
+        Some(Issuer::Session(parent)) => first_session(state, parent),
+        _ => id,
     }
 }
 
@@ -115,9 +162,10 @@ pub(super) fn after_leaving(txn: &mut Transaction, admin: UserId) {
 fn after_return(txn: &mut Transaction, admin: UserId) {
     let rows = rows_where(txn, &|creators| creators.contains(&admin) && creators.iter().all(|id| is_admin(txn, *id)));
     for row in &rows {
-        issuance::edit_row(txn, row, |it| it.notice = it.notice.filter(|it| it.doubt != Doubt::UnknownCreator));
+        notice::end(txn, row, Doubt::UnknownCreator);
     }
     operators::end_notice(txn, &rows);
+    operators::after_return(txn, admin);
 }
 
 /// Returns the rows of the credentials whose possible creators match.
@@ -126,6 +174,6 @@ fn rows_where(state: &State, matches: &dyn Fn(&BTreeSet<UserId>) -> bool) -> BTr
     found.map(|(row, _)| row.clone()).collect()
 }
 
-fn is_admin(state: &State, id: UserId) -> bool {
+pub(super) fn is_admin(state: &State, id: UserId) -> bool {
     state.user(id).is_some_and(|user| !user.is_disabled() && user.access.role == Role::Admin)
 }

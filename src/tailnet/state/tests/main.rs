@@ -164,7 +164,9 @@ impl World {
     fn store(&mut self, before: &State, applied: Applied) -> Outcome {
         let mut difference = self.state.rows_since(before);
         difference.sort_by(|a, b| a.key.cmp(&b.key));
-        let changed = applied.rows.iter().filter(|row| self.rows.get(&row.key) != row.value.as_ref());
+        // A command can enter a hosted tailnet several times, and the last write to a row counts.
+        let last: BTreeMap<_, _> = applied.rows.iter().map(|row| (&row.key, row)).collect();
+        let changed = last.into_values().filter(|row| self.rows.get(&row.key) != row.value.as_ref());
         assert!(changed.eq(&difference), "a command should store exactly the rows that it changed");
         for Row { key, value } in applied.rows {
             match value {

@@ -3,13 +3,13 @@
 //! No running node needs an API key, and its holder could undo the offboarding, so it is suspended at once. New servers
 //! and the directory depend on the other secrets, so they get [`notice`].
 
+use crate::UserId;
 use crate::apply::Transaction;
 use crate::credential::console;
 use crate::people::assets::{Asset, AssetId};
 use crate::people::issuance::{self, Issuance};
 use crate::people::notice::{self, Doubt, Notice};
-use crate::people::suspension;
-use crate::{Issuer, Refused, UserId};
+use crate::people::{suspension, unknown_creators};
 
 /// The effect of offboarding an admin on a credential without a creator.
 #[derive(Clone, Copy, PartialEq, Eq, strum::Display)]
@@ -32,7 +32,7 @@ impl Precaution {
 }
 
 /// Takes the precautions, ends the sessions that came from the admin socket, and describes the results.
-pub(super) fn take(txn: &mut Transaction, admin: UserId, credentials: Vec<Asset>) -> Result<Vec<String>, Refused> {
+pub(super) fn take(txn: &mut Transaction, admin: UserId, credentials: Vec<Asset>) -> Vec<String> {
     // The caller must be able to adopt the others.
     let own = Issuance::by_caller(txn).0.issuers;
     let mut results = Vec::new();
@@ -51,12 +51,7 @@ pub(super) fn take(txn: &mut Transaction, admin: UserId, credentials: Vec<Asset>
             "{id} ({name}) has no recorded creator, so it {state}: to keep it, run \"quorumscale users adopt {id}\""
         ));
     }
-    let from_socket = txn.console_sessions().filter(|it| matches!(it.issuer, Some(Issuer::Socket)));
-    for id in from_socket.map(|it| AssetId::Session(it.id.clone())).collect::<Vec<_>>() {
-        if !own.contains(&id.row()) && issuance::of(txn, &id).is_none_or(|it| it.people.is_empty()) {
-            id.revoke(txn)?;
-        }
-    }
+    unknown_creators::close_socket_sessions(txn);
     console::end_invalid(txn);
-    Ok(results)
+    results
 }

@@ -11,13 +11,7 @@ fn offboarded_admin_keeps_nothing_from_the_socket() {
     let client = oauth_client_as(&mut world, Caller::default());
     world.ok(crate::access::key("servers", Owner::Tags(tags(&["tag:db"])), false, None));
     let server = world.register("servers", registration(1));
-    let session = ConsoleSession {
-        kind: ConsoleSessionKind::Browser,
-        role: Role::Admin,
-        issuer: Some(Issuer::Socket),
-        ..super::histories::session(&world, BOB, "root")
-    };
-    world.ok(Command::StartConsoleSession { session, link: None });
+    world.ok(start_session(&world, "root", Issuer::Socket));
 
     let offboarding = Offboarding { user: BOB, transfer: None, revoke: [].into() };
     world.run_as(through(Some(callers)), Command::People(PeopleEdit::Offboard(offboarding))).unwrap();
@@ -60,7 +54,9 @@ fn every_way_of_leaving_gives_notice_to_the_sockets_secrets() {
             let carol = world.state.users().find(|user| user.email == "carol@example.com").unwrap().id;
             set_role(&mut world, carol, role);
             let (key, client) = (api_key(&mut world, None, ""), oauth_client_as(&mut world, Caller::default()));
+            world.ok(start_session(&world, "root", Issuer::Socket));
             end(&mut world, carol, record);
+            assert_eq!(world.state.console_session("root").is_none(), role == Role::Admin, "ending {number}");
             let later = api_key(&mut world, None, "");
             for (seconds, expected) in [(suspension::HANDOVER.as_secs() - HOUR, true), (HOUR, role != Role::Admin)] {
                 advance(&mut world, seconds);
@@ -85,6 +81,31 @@ fn key_that_disables_the_last_admin_keeps_working_and_can_undo_it() {
         world.run_as(through(Some(own)), disable(false)).unwrap();
         assert!(works(&world, other) && suspension::orphans(&world.state).is_empty());
     }
+}
+
+#[test]
+fn only_the_callers_session_can_bring_an_admin_back() {
+    let mut world = World::new();
+    set_role(&mut world, BOB, Role::Admin);
+    let key = api_key(&mut world, None, "");
+    let sessions = [
+        ("first", Issuer::Socket),
+        ("own", Issuer::Session("first".into())),
+        ("alice", Issuer::Socket),
+        ("from-key", Issuer::ApiKey(key)),
+        ("other", Issuer::Socket),
+        ("derived", Issuer::Session("other".into())),
+    ];
+    for (id, issuer) in sessions.clone() {
+        world.ok(start_session(&world, id, issuer));
+    }
+    let caller = |id: &str| Caller::from(Credential::Session(id.into(), Role::Admin));
+    let disable = |disabled| Command::SetUserDisabled { user: BOB, disabled };
+    world.run_as(caller("own"), disable(true)).unwrap();
+    let open = sessions.map(|(id, _)| world.state.console_session(id).is_some());
+    assert_eq!(open, [true, true, true, true, false, false]);
+    assert_refused(world.run_as(caller("from-key"), disable(false)), "rights back");
+    world.run_as(caller("own"), disable(false)).unwrap();
 }
 
 #[test]

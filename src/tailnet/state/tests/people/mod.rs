@@ -166,6 +166,13 @@ fn api_key(world: &mut World, issuer: Option<ApiKeyId>, owner: &str) -> ApiKeyId
     key.id
 }
 
+/// Returns the command that opens an admin's session, whose label is its ID.
+fn start_session(world: &World, id: &str, issuer: Issuer) -> Command {
+    let (kind, role, issuer) = (ConsoleSessionKind::Browser, Role::Admin, Some(issuer));
+    let session = ConsoleSession { kind, role, issuer, ..histories::session(world, BOB, id) };
+    Command::StartConsoleSession { session, link: None }
+}
+
 fn oauth_client(world: &mut World, issuer: ApiKeyId) -> String {
     oauth_client_as(world, through(Some(issuer)))
 }

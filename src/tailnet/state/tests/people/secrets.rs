@@ -278,7 +278,10 @@ fn operators_credentials_in_hosted_tailnets_follow_their_rights() {
         write(&mut world, TailnetId::DEFAULT, Command::SetUserDisabled { user: BOB, disabled }).unwrap();
         let valid = keys.map(|id| Credential::ApiKey(id, Role::Admin).is_valid(acme(&world), world.now));
         assert_eq!(valid, [!disabled, true]);
-        assert_eq!(suspension::orphans(acme(&world)).len(), usize::from(disabled));
+        // The socket's key and the directory's token get notice.
+        let orphans = suspension::orphans(acme(&world));
+        let with_notice = orphans.iter().filter(|it| it.works_until.is_some()).count();
+        assert_eq!((orphans.len(), with_notice), if disabled { (3, 2) } else { (0, 0) });
     }
 }
 

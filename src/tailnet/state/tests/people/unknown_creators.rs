@@ -201,7 +201,8 @@ fn hosted_credential_shares_the_notice_of_the_key_that_created_it() {
         write(&mut world, TailnetId::DEFAULT, disable(BOB, has_left_before)).unwrap();
         create_hosted_key(&mut world, Credential::ApiKey(key, Role::Admin));
         write(&mut world, TailnetId::DEFAULT, disable(BOB, true)).unwrap();
-        assert!(hosted_key_works(&world) && deadlines(acme(&world)).len() == 1, "{has_left_before}");
+        // The other one is the directory's token, which comes from the socket.
+        assert!(hosted_key_works(&world) && deadlines(acme(&world)).len() == 2, "{has_left_before}");
         write(&mut world, TailnetId::DEFAULT, disable(BOB, !returns)).unwrap();
         store_rows(&mut world);
         advance(&mut world, NOTICE + HOUR);
@@ -223,6 +224,80 @@ fn hosted_credential_ends_with_the_handover_of_the_client_that_created_it() {
     assert!(hosted_key_works(&world));
     advance(&mut world, NOTICE + HOUR);
     assert!(!hosted_key_works(&world));
+}
+
+/// Hosts a tailnet with a key, a SCIM token and a session from the admin socket.
+fn host_from_socket(world: &mut World) {
+    host(world);
+    write(world, ACME, Envelope { caller: Caller::operator(None), ..new_key("hosted").into() }).unwrap();
+    let start = start_session(world, "root", Issuer::Socket);
+    write(world, ACME, Envelope { caller: Caller::operator(None), ..start.into() }).unwrap();
+}
+
+fn set_access(user: UserId, role: Role) -> Command {
+    Command::SetUserAccess { user, access: UserAccess { role, ..UserAccess::default() }, token: None, used_token: None }
+}
+
+#[test]
+fn operators_departure_reaches_the_sockets_secrets_in_hosted_tailnets() {
+    let offboarding = offboarding::Offboarding { user: BOB, transfer: None, revoke: BTreeSet::new() };
+    let endings = [
+        Command::People(PeopleEdit::Offboard(offboarding)),
+        disable(BOB, true),
+        Command::DeleteUser { id: BOB },
+        set_access(BOB, Role::Auditor),
+    ];
+    for (number, ending) in endings.into_iter().enumerate() {
+        let mut world = with_admin_bob(COMMAND_FORMAT);
+        host_from_socket(&mut world);
+        write(&mut world, TailnetId::DEFAULT, disable(ALICE, true)).unwrap();
+        assert!(deadlines(acme(&world)).is_empty() && acme(&world).console_session("root").is_some());
+
+        let done = write(&mut world, TailnetId::DEFAULT, ending).unwrap();
+        assert!(number > 0 || format!("{done:?}").contains("--tailnet acme users orphans"), "{done:?}");
+        let deadline = world.state.clock() + suspension::HANDOVER;
+        assert_eq!(deadlines(acme(&world)), [Some(deadline); 2], "ending {number}");
+        assert!(hosted_key_works(&world) && acme(&world).console_session("root").is_none(), "ending {number}");
+        store_rows(&mut world);
+        advance(&mut world, NOTICE + HOUR);
+        assert!(!hosted_key_works(&world), "ending {number}");
+    }
+}
+
+#[test]
+fn hosted_notice_ends_when_all_operators_and_admins_are_back() {
+    for last in 0..3 {
+        let mut world = with_admin_bob(COMMAND_FORMAT);
+        set_role(&mut world, ALICE, Role::Admin);
+        host_from_socket(&mut world);
+        let Ok(Done::User(carol)) = write(&mut world, ACME, create_user("carol")) else { panic!("not a user") };
+        write(&mut world, ACME, set_access(carol.id, Role::Admin)).unwrap();
+        let mut admins = [(TailnetId::DEFAULT, BOB), (ACME, carol.id), (TailnetId::DEFAULT, ALICE)];
+        admins.rotate_left(last);
+        for (tailnet, user) in admins {
+            write(&mut world, tailnet, disable(user, true)).unwrap();
+        }
+        let first = deadlines(acme(&world));
+        assert_eq!(first.len(), 2);
+        for (tailnet, user) in admins {
+            assert_eq!(deadlines(acme(&world)), first, "order {last}");
+            write(&mut world, tailnet, disable(user, false)).unwrap();
+        }
+        assert!(deadlines(acme(&world)).is_empty(), "order {last}");
+    }
+}
+
+#[test]
+fn older_export_keeps_the_notice_of_the_sockets_secrets() {
+    let mut world = with_admin_bob(COMMAND_FORMAT);
+    host_from_socket(&mut world);
+    let content = PackedTailnet::of(acme(&world));
+    write(&mut world, TailnetId::DEFAULT, disable(BOB, true)).unwrap();
+    let before = deadlines(acme(&world));
+    let import = TailnetEdit::Import { content, sealed_key: String::new(), name: None, replace: true };
+    write(&mut world, TailnetId::DEFAULT, Command::Tailnet(import)).unwrap();
+    assert_eq!((before.len(), deadlines(acme(&world))), (2, before));
+    assert!(acme(&world).console_session("root").is_none());
 }
 
 #[test]
