@@ -18,6 +18,8 @@ const RATE: u64 = 16 << 20;
 const RATE_CHECK_BYTES: u64 = 256 << 10;
 /// The time between two requests to rebuild a corrupt snapshot.
 const REBUILD_RETRY: Duration = Duration::from_millis(250);
+/// The pause after a requested check of the snapshot. Transfers can keep failing for other reasons, such as a full disk.
+const CHECK_PAUSE: Duration = Duration::from_secs(5);
 /// The remedy for corrupt records in memory. Either the disk has the correct records, or the next start reports that it
 /// doesn't.
 const MEMORY_REMEDY: &str = "check this server's RAM (see the kernel log, or run a memory test)";
@@ -57,6 +59,15 @@ impl Scrubber {
             tokio::time::sleep(pause).await;
             self.scrub().await;
             self.check_snapshot().await;
+        }
+    }
+
+    /// Checks the snapshot after each failed transfer, even if `cluster.scrub_interval` is 0.
+    pub async fn check_snapshot_on_request(self: Arc<Self>) {
+        loop {
+            self.snapshots.check_requested().await;
+            self.check_snapshot().await;
+            tokio::time::sleep(CHECK_PAUSE).await;
         }
     }
 

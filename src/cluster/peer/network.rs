@@ -7,7 +7,7 @@ use crate::blocking::blocking;
 use crate::fatal::die;
 use crate::raft::timing::response_timeout;
 use crate::raft::types::{TypeConfig, Vote};
-use crate::store::SnapshotFile;
+use crate::store::{SnapshotFile, Snapshots};
 use crate::wire::{self, AppendResult, TransferResult, WireError};
 use futures::future::BoxFuture;
 use futures::stream::BoxStream;
@@ -45,11 +45,12 @@ pub struct RaftNetwork {
     links: Arc<PeerConnections>,
     own: u64,
     voter_logs: VoterLogs,
+    snapshots: Snapshots,
 }
 
 impl RaftNetwork {
-    pub fn new(links: Arc<PeerConnections>, own: ReplicaId) -> Self {
-        Self { links, own: own.0, voter_logs: VoterLogs::default() }
+    pub fn new(links: Arc<PeerConnections>, own: ReplicaId, snapshots: &Snapshots) -> Self {
+        Self { links, own: own.0, voter_logs: VoterLogs::default(), snapshots: snapshots.clone() }
     }
 
     fn peer(&self, target: u64, node: &BasicNode, purpose: ConnectionPurpose) -> RaftPeer {
@@ -61,6 +62,8 @@ impl RaftNetwork {
             target,
             heartbeats: None,
             voter_logs: self.voter_logs.clone(),
+            snapshots: self.snapshots.clone(),
+            transfer_failure: None,
         }
     }
 }
@@ -92,6 +95,9 @@ pub struct RaftPeer {
     /// The heartbeat stream, while it is idle.
     heartbeats: Option<HeartbeatStream>,
     voter_logs: VoterLogs,
+    snapshots: Snapshots,
+    /// The last logged reason for a failed snapshot transfer. Raft's retries often fail in the same way.
+    transfer_failure: Option<String>,
 }
 
 /// A long-lived stream that carries heartbeats one at a time. A separate call for each would take several times as much
@@ -148,6 +154,18 @@ impl RaftPeer {
         let target = ReplicaId(self.target);
         let moved = self.links.member_address(target);
         self.links.client(target, moved.as_deref().unwrap_or(&self.address), self.purpose)
+    }
+
+    /// Logs why a snapshot transfer failed, and has the file checked, because Raft would retry a corrupt one forever.
+    fn report_transfer_failure(&mut self, failure: &Error) {
+        let reason = failure.to_string();
+        if self.transfer_failure.as_ref() != Some(&reason) {
+            tracing::warn!("cannot send a snapshot to replica {}: {reason}", self.target);
+            self.transfer_failure = Some(reason);
+        }
+        if !matches!(failure, RPCError::Unreachable(_)) {
+            self.snapshots.request_check();
+        }
     }
 
     /// Waits up to `time_limit` for a response.
@@ -260,9 +278,10 @@ impl RaftNetworkV2<TypeConfig> for RaftPeer {
         let mut client = self.client();
         let call = client.install_snapshot(tokio_stream::wrappers::ReceiverStream::new(receiver));
         let response = tokio::select! {
-            response = self.bounded(RPCTypes::InstallSnapshot, option.soft_ttl(), call) => response?,
+            response = self.bounded(RPCTypes::InstallSnapshot, option.soft_ttl(), call) => response,
             closed = cancel => return Err(closed.into()),
         };
+        let response = response.inspect_err(|failure| self.report_transfer_failure(failure))?;
         let vote = wire::vote(response.vote.as_ref()).map_err(malformed)?;
         Ok(SnapshotResponse::new(vote))
     }

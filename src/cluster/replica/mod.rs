@@ -228,6 +228,7 @@ impl Replica {
         self.spawn(PeerMonitor::new(node, quorum, reach, &self.rollback, prober, handover).run());
         self.spawn(self.comparison.clone().compare_continuously());
         self.spawn(self.scrubber.clone().scrub_continuously());
+        self.spawn(self.scrubber.clone().check_snapshot_on_request());
         self.spawn(MachineWatch::new(node, &self.health, prober, handover).run());
         self.spawn(ClockKeeper::new(node, clocks, writer).run());
         self.spawn(self.backups.clone().run());

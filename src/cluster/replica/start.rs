@@ -156,7 +156,7 @@ pub async fn build(
     (store, machine, feed): (&Store, StateMachine, Arc<Feed>),
 ) -> Result<Arc<Replica>, StartError> {
     let config = Arc::new(raft_config(&options)?);
-    let network = RaftNetwork::new(links.clone(), options.id);
+    let network = RaftNetwork::new(links.clone(), options.id, store.snapshots());
     let record_checker = machine.record_checker();
     let raft = Raft::build(options.id.0, config, network, store.log(), machine).await;
     let raft = raft.map_err(|e| StartError::Raft(e.to_string(), options.data_dir.clone()))?;

@@ -16,6 +16,7 @@ use std::io::{self, BufReader, BufWriter, Read, Write};
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
+use tokio::sync::Notify;
 
 const MAGIC: &[u8; 8] = b"QScale\x00\x01";
 /// The version of the file format and of the header.
@@ -35,6 +36,7 @@ const SUFFIX: &str = ".snapshot";
 pub struct Snapshots {
     dir: Arc<Path>,
     current: Arc<Mutex<Option<SnapshotFile>>>,
+    check_requests: Arc<Notify>,
 }
 
 /// A complete snapshot. It remains readable after its file is deleted.
@@ -56,7 +58,7 @@ impl Snapshots {
                 fs::remove_file(path)?;
             }
         }
-        Ok(Self { dir: dir.into(), current: Arc::default() })
+        Ok(Self { dir: dir.into(), current: Arc::default(), check_requests: Arc::default() })
     }
 
     /// Makes the latest usable snapshot the current one. `applied` is the position of the state on disk.
@@ -95,6 +97,16 @@ impl Snapshots {
 
     pub fn set_current(&self, file: SnapshotFile) {
         *self.current.lock().unwrap_or_else(PoisonError::into_inner) = Some(file);
+    }
+
+    /// Asks the scrubber to verify the current snapshot.
+    pub(crate) fn request_check(&self) {
+        self.check_requests.notify_one();
+    }
+
+    /// Waits for a call of [`Snapshots::request_check`]. Calls since the previous wait count as one.
+    pub(crate) async fn check_requested(&self) {
+        self.check_requests.notified().await;
     }
 
     /// Returns the snapshot with this file name.

@@ -244,6 +244,16 @@ async fn scrub_detects_stale_applied_position() {
     replicas.stop_all().await;
 }
 
+fn corrupt_snapshot(file: &crate::store::SnapshotFile) {
+    let mut bytes = std::fs::read(file.path()).unwrap();
+    let at = bytes.len() - 40;
+    bytes[at] ^= 1;
+    // Changes the existing file, so that the open file descriptor reads the changed byte, too.
+    let open = std::fs::OpenOptions::new().write(true).open(file.path()).unwrap();
+    std::os::unix::fs::FileExt::write_all_at(&open, &bytes[at..=at], at as u64).unwrap();
+    assert!(file.check().is_err());
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn scrub_rebuilds_corrupt_snapshot() {
     let replicas = TestReplicas::three().await;
@@ -256,13 +266,7 @@ async fn scrub_rebuilds_corrupt_snapshot() {
         let file = replica.snapshots.files().current().unwrap();
         replica.scrubber.check_snapshot().await;
         assert_eq!(replica.snapshots.files().current().unwrap().path(), file.path(), "a valid snapshot is kept");
-        let mut bytes = std::fs::read(file.path()).unwrap();
-        let at = bytes.len() - 40;
-        bytes[at] ^= 1;
-        // Changes the existing file, so that the open file descriptor reads the changed byte, too.
-        let open = std::fs::OpenOptions::new().write(true).open(file.path()).unwrap();
-        std::os::unix::fs::FileExt::write_all_at(&open, &bytes[at..=at], at as u64).unwrap();
-        assert!(file.check().is_err());
+        corrupt_snapshot(&file);
         replica.scrubber.check_snapshot().await;
         // Nothing was written since, so the new snapshot is a different file for the same log
         // entry.
@@ -271,6 +275,36 @@ async fn scrub_rebuilds_corrupt_snapshot() {
         assert!(on_disk.unwrap().check().is_ok(), "the file on disk is valid too");
     }
     assert!(replica.health.fatal_error().is_none());
+    replicas.stop_all().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn failed_transfer_rebuilds_corrupt_snapshot() {
+    let mut replicas = TestReplicas::three_with(|options| options.scrub_interval = Duration::ZERO).await;
+    replicas.stop(3).await;
+    let leader = replicas.leader_of(&[1, 2]).await;
+    for n in 0..150 {
+        create(replicas.at(leader), &format!("user{n}")).await;
+    }
+    replicas.have(&[1, 2], "user149").await;
+    // Either replica may be the leader when the third one returns.
+    let mut corrupted = Vec::new();
+    for id in [1, 2] {
+        let (replica, every) = (replicas.replica(id), replicas.options(id).snapshot_every);
+        eventually("the log is purged, and no snapshot is due", || {
+            let metrics = replica.node.metrics();
+            let [purged, snapshot, applied] =
+                [metrics.purged, metrics.snapshot, metrics.last_applied].map(|at| at.map_or(0, |at| at.index));
+            purged > every && applied < snapshot + every
+        })
+        .await;
+        let file = replica.snapshots.files().current().unwrap();
+        corrupt_snapshot(&file);
+        corrupted.push((id, file));
+    }
+    replicas.start_all(&[3]).await;
+    replicas.have(&[3], "user149").await;
+    assert!(corrupted.iter().any(|(id, file)| !replicas.replica(*id).snapshots.files().is_current(file)));
     replicas.stop_all().await;
 }
 
