@@ -17,6 +17,7 @@ mod names;
 mod nodes;
 mod oauth_clients;
 mod objects;
+mod offboard;
 mod operands;
 mod secrets;
 mod servers;

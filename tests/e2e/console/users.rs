@@ -133,6 +133,21 @@ async fn offboarding_shows_the_steps_that_remain() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn offboarding_stops_at_a_machine_that_was_not_listed() {
+    let cluster = Cluster::start(1).await;
+    cluster.key_of_new_user("bob");
+    let browser = signed_in(&cluster, 1, "admin").await;
+    open_page(&browser, "#/users").await;
+    browser.choose("Actions for bob", "Offboard").await;
+    browser.shows("could read 1 item", PAGE_TIMEOUT).await;
+    let key = "V2lyZUd1YXJkIHBlZXIgaW4gdGhlIGV4YW1wbGVzIDE=";
+    cluster.cli(1, &format!("nodes add-wireguard printer --user bob --public-key {key} --endpoint 192.0.2.1:1"));
+    browser.press("Offboard user").await;
+    browser.shows("bob now also owns printer", PAGE_TIMEOUT).await;
+    assert_eq!(cluster.nodes(1).len(), 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn person_page_lists_the_rules_for_their_machines_addresses() {
     let cluster = Cluster::start(1).await;
     let fleet = Fleet::start(&[]);

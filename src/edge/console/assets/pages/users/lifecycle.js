@@ -46,6 +46,20 @@ async function otherUser(user, label) {
   return { name: "to", label, required: true, options: [{ value: "", label: "Choose a user" }, ...options] };
 }
 
+/**
+ * Throws if the user has received a machine since the dialog opened, because offboarding would delete it too.
+ * @param {User} user
+ * @param {string[]} shown
+ */
+async function rejectNewMachines(user, shown) {
+  const { assets } = await get(`/user/${user.id}/assets`);
+  const names = assets.filter(({ id }) => id.startsWith("node:") && !shown.includes(id)).map(({ name }) => name);
+  if (!names.length) return;
+  throw new Error(
+    `Nothing was changed, because ${user.name} now also owns ${names.join(", ")}. Open this dialog again to review the list.`,
+  );
+}
+
 /** @param {User} user */
 export async function offboardUser(user) {
   const { assets, taggedNodes, withoutCreator, precautions, lockKeys } = await get(`/user/${user.id}/assets`);
@@ -92,6 +106,7 @@ export async function offboardUser(user) {
   let report = [];
   /** @param {Record<string, string>} values */
   const submit = async (values) => {
+    await rejectNewMachines(user, nodes);
     const transfer = chosen(assets, values, "Transfer");
     const revoke = chosen([...taggedNodes, ...withoutCreator], values, "Revoke");
     const { results } = await request("POST", `/user/${user.id}/offboard`, { transfer, to: values.to, revoke });
