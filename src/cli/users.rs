@@ -1,5 +1,6 @@
 //! The `users` commands.
 
+mod assets;
 mod filter;
 pub(super) mod lookup;
 mod people;
@@ -10,7 +11,7 @@ use super::context::Context;
 use super::error::Error;
 use super::go_format;
 use super::output::Format;
-use super::table::{Cell, Color, Table};
+use super::table::{Cell, Color, Table, sanitize};
 use clap::{Args, Subcommand};
 use filter::Filter;
 use http::StatusCode;
@@ -179,6 +180,8 @@ async fn list(context: &mut Context<'_>, filter: &Filter) -> Result<(), Error> {
 async fn destroy(context: &mut Context<'_>, Destroy { selector, with_nodes, preview }: &Destroy) -> Result<(), Error> {
     let client = context.client()?;
     let user = find_one(context, &client, selector).await?;
+    let will_ask = *with_nodes && !preview.dry_run && context.can_ask();
+    let shown = if will_ask { Some(assets::list_assets(context, &user.id).await?) } else { None };
     if !preview.proceeds(context, format!("user:{}", user.id)).await? {
         return Ok(());
     }
@@ -187,6 +190,9 @@ async fn destroy(context: &mut Context<'_>, Destroy { selector, with_nodes, prev
         format!("Do you want to remove the user {:?} ({}) and any associated {nodes}preauthkeys?", user.name, user.id);
     if !context.confirm(&question) {
         return context.show("User not destroyed", &json!({ "Result": "User not destroyed" }));
+    }
+    if let Some(shown) = shown {
+        assets::reject_new_nodes(context, &sanitize(&user.name), &user.id, &shown).await?;
     }
     let route = V1::deleteUser.at([&user.id]).flag("withNodes", *with_nodes);
     let response: Value = client.call("destroying user", route).await.map_err(|error| match &error {
@@ -253,10 +259,7 @@ async fn disable(
     let assets: Result<UserAssets, _> = client.call("listing the user's items", V1::listUserAssets.at([&id])).await;
     for key in assets.iter().flat_map(|all| &all.assets).filter(|asset| asset.id.starts_with("api-key:")) {
         if !listed.contains(&key.id) {
-            text += &format!(
-                "\nThe API key {} stops working too, because it came from them.",
-                super::table::sanitize(&key.name)
-            );
+            text += &format!("\nThe API key {} stops working too, because it came from them.", sanitize(&key.name));
         }
     }
     warn_of_suspended(context).await;

@@ -133,7 +133,7 @@ async fn offboarding_shows_the_steps_that_remain() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn offboarding_stops_at_a_machine_that_was_not_listed() {
+async fn offboarding_and_deletion_stop_at_a_machine_that_was_not_listed() {
     let cluster = Cluster::start(1).await;
     cluster.key_of_new_user("bob");
     let browser = signed_in(&cluster, 1, "admin").await;
@@ -144,7 +144,15 @@ async fn offboarding_stops_at_a_machine_that_was_not_listed() {
     cluster.cli(1, &format!("nodes add-wireguard printer --user bob --public-key {key} --endpoint 192.0.2.1:1"));
     browser.press("Offboard user").await;
     browser.shows("bob now also owns printer", PAGE_TIMEOUT).await;
-    assert_eq!(cluster.nodes(1).len(), 1);
+    browser.press("Cancel").await;
+
+    browser.choose("Actions for bob", "Delete").await;
+    browser.shows("keys and 1 machine are deleted", PAGE_TIMEOUT).await;
+    let key = "V2lyZUd1YXJkIHBlZXIgaW4gdGhlIGV4YW1wbGVzIDI=";
+    cluster.cli(1, &format!("nodes add-wireguard camera --user bob --public-key {key} --endpoint 192.0.2.2:1"));
+    browser.press("Delete user").await;
+    browser.shows("bob now also owns camera", PAGE_TIMEOUT).await;
+    assert_eq!(cluster.nodes(1).len(), 2);
 }
 
 #[tokio::test(flavor = "multi_thread")]

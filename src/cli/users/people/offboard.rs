@@ -5,6 +5,7 @@ use crate::cli::error::Error;
 use crate::cli::identifier::{self, Identifier};
 use crate::cli::impact;
 use crate::cli::table::{Table, sanitize};
+use crate::cli::users::assets::{list_assets, reject_new_nodes};
 use crate::cli::users::lookup::id_of;
 use clap::Args;
 use quorumscale_api::people::lifecycle::{Offboarded, UserAsset, UserAssets};
@@ -58,31 +59,13 @@ pub(super) async fn run(context: &mut Context<'_>, args: Offboard) -> Result<(),
     }
     context.require_confirmation(&format!("{plan}\nOffboard user {user}?"))?;
     if !context.globals.force {
-        reject_new_nodes(context, user, &id, &owned).await?;
+        reject_new_nodes(context, &user.to_string(), &id, &owned).await?;
     }
     let body = json!({"transfer": args.transfer, "to": to, "revoke": args.revoke});
     let done: Offboarded = context.client()?.send("offboarding user", V1::offboardUser.at([&id]), &body).await?;
 
     let lines: String = done.results.iter().map(|line| sanitize(line) + "\n").collect();
     context.show(context.scoped(&format!("{lines}User {user} is disabled and can no longer sign in.")), &done)
-}
-
-/// Fails if the user has received a node since the list was shown, because offboarding would delete that node too.
-async fn reject_new_nodes(context: &Context<'_>, user: &Identifier, id: &str, shown: &UserAssets) -> Result<(), Error> {
-    let current = list_assets(context, id).await?;
-    let is_new = |asset: &&UserAsset| asset.id.starts_with("node:") && shown.assets.iter().all(|it| it.id != asset.id);
-    let names: Vec<_> = current.assets.iter().filter(is_new).map(|asset| sanitize(&asset.name)).collect();
-    if names.is_empty() {
-        return Ok(());
-    }
-    Err(Error::message(format!(
-        "nothing was changed, because user {user} now also owns {}: run the command again to review the list",
-        names.join(", ")
-    )))
-}
-
-async fn list_assets(context: &Context<'_>, id: &str) -> Result<UserAssets, Error> {
-    context.client()?.call("listing the user's items", V1::listUserAssets.at([&id])).await
 }
 
 impl Offboard {

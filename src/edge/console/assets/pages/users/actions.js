@@ -6,6 +6,7 @@ import { editForm, form } from "../../ui/form.js";
 import { count } from "../../ui/format.js";
 import { notify } from "../../ui/toast.js";
 import { consequences, notifyDeleted } from "../trash/undo.js";
+import { rejectNewMachines } from "./lifecycle.js";
 
 /** @typedef {import("../../types").User} User */
 
@@ -91,6 +92,7 @@ export async function disableUser(user) {
 
 /** @param {User} user */
 export async function deleteUser(user) {
+  const { assets } = await get(`/user/${user.id}/assets`);
   // The number in the table may be out of date.
   const { machines: first, total: machines } = await get(`/machines?userId=${user.id}&limit=5`);
   const names = first.map(({ givenName }) => givenName).join(", ") + (machines > first.length ? " and others" : "");
@@ -106,6 +108,7 @@ export async function deleteUser(user) {
     }))
   )
     return;
+  await rejectNewMachines(user, assets);
   await request("DELETE", `/user/${user.id}${machines ? "?withNodes=true" : ""}`);
   await notifyDeleted(`Deleted ${user.name}.`, targets);
 }

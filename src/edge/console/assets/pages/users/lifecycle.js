@@ -47,16 +47,17 @@ async function otherUser(user, label) {
 }
 
 /**
- * Throws if the user has received a machine since the dialog opened, because offboarding would delete it too.
+ * Throws if the user has received a machine since the dialog opened, because it would be deleted too.
  * @param {User} user
- * @param {string[]} shown
+ * @param {Asset[]} shown
  */
-async function rejectNewMachines(user, shown) {
+export async function rejectNewMachines(user, shown) {
   const { assets } = await get(`/user/${user.id}/assets`);
-  const names = assets.filter(({ id }) => id.startsWith("node:") && !shown.includes(id)).map(({ name }) => name);
+  const known = new Set(shown.map(({ id }) => id));
+  const names = assets.filter(({ id }) => id.startsWith("node:") && !known.has(id)).map(({ name }) => name);
   if (!names.length) return;
   throw new Error(
-    `Nothing was changed, because ${user.name} now also owns ${names.join(", ")}. Open this dialog again to review the list.`,
+    `Nothing was changed, because ${user.name} now also owns ${names.join(", ")}. Start again to review their machines.`,
   );
 }
 
@@ -106,7 +107,7 @@ export async function offboardUser(user) {
   let report = [];
   /** @param {Record<string, string>} values */
   const submit = async (values) => {
-    await rejectNewMachines(user, nodes);
+    await rejectNewMachines(user, assets);
     const transfer = chosen(assets, values, "Transfer");
     const revoke = chosen([...taggedNodes, ...withoutCreator], values, "Revoke");
     const { results } = await request("POST", `/user/${user.id}/offboard`, { transfer, to: values.to, revoke });
