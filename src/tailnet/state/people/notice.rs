@@ -56,8 +56,13 @@ pub(super) fn withdraw(state: &State, issuance: &mut Issuance, doubt: Doubt) {
 /// Applies [`withdraw`] to the credential in a row.
 pub(super) fn end(txn: &mut Transaction, row: &str, doubt: Doubt) {
     let Some(mut issuance) = txn.tables.issuances.get(row).map(|it| Issuance::clone(it)) else { return };
+    let had_notice = issuance.notice.is_some();
     withdraw(txn, &mut issuance, doubt);
+    let has_ended = had_notice && issuance.notice.is_none();
     txn.put::<Issuances>(row.to_owned(), issuance);
+    if has_ended {
+        unschedule(txn);
+    }
 }
 
 /// Stops the timer if no credential waits for it.
