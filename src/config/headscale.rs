@@ -101,8 +101,8 @@ pub enum PostgresTls {
 }
 
 impl PostgresTls {
-    /// Parses a libpq SSL mode, or a boolean in one of Go's spellings. Headscale reads true as `prefer`, but whoever
-    /// wrote it expects that the password is never sent in plain text.
+    /// Parses a libpq SSL mode, or a boolean in one of Go's spellings. Headscale reads true as `prefer`. Here it
+    /// requires TLS, so that the password is never sent in plain text.
     fn parse(text: &str) -> Self {
         match text.to_ascii_lowercase().as_str() {
             "disable" | "false" | "f" | "0" => Self::Disabled,
