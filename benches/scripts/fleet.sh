@@ -59,8 +59,9 @@ enable_operations() {
   read -ra settings <<<"${SETTINGS:-}"
   "$binary" generate secret >"$cluster/backup.key"
   cli settings set "cluster.backup.directory=$cluster/backups" cluster.backup.keep=3 \
-    "cluster.backup.interval=$((DAY / 6 > 60 ? DAY / 6 : 60))s" metrics.per_node=true "${settings[@]}" \
+    "cluster.backup.interval=$((DAY / 6 > 60 ? DAY / 6 : 60))s" metrics.per_node=true \
     "cluster.backup.key=$(cat "$cluster/backup.key")"
+  [ ${#settings[@]} -eq 0 ] || cli settings set "${settings[@]}"
   echo bench >"$cluster/token"
   cli audit stream set-splunk --url http://127.0.77.1:8099/ --token-file "$cluster/token"
 }
