@@ -51,6 +51,11 @@ pub fn is_in_service(state: &State) -> bool {
     state.imported().is_some() || state.node_count() > 0 || state.has_hosted()
 }
 
+/// Returns true if the cluster has never been in service. One with only ephemeral nodes has none at times.
+pub(crate) fn is_new(state: &State) -> bool {
+    !is_in_service(state) && !state.has_had_nodes()
+}
+
 fn conflicts(state: &State) -> [bool; 5] {
     [
         state.users().next().is_some(),
@@ -110,7 +115,7 @@ impl Cluster {
         self.replica.import_hold.report_timeout.get()?;
         let state = self.root_view();
         // Reports have no hold until an upgrade is finished.
-        if is_in_service(&state) || !state.has_current_rules() {
+        if !is_new(&state) || !state.has_current_rules() {
             return None;
         }
         let is_unreported = |id: &ReplicaId| *id != self.id() && state.replica_access(*id).is_none();

@@ -218,10 +218,14 @@ async fn cluster_is_not_healthy_until_every_listed_server_has_joined() {
     assert_eq!(status["members"].as_array().map(Vec::len), Some(3), "{status}");
     servers.ok(1, "users create alice");
 
-    // A hosted tailnet puts the cluster in service.
-    servers.ok(1, "tailnets create acme");
+    // A node puts the cluster in service, and it stays so after the node has left.
+    let login = format!("hskey-authreq-{:024}", 1);
+    servers.ok(1, &format!("debug create-node --user alice --name runner --key {login}"));
+    servers.ok(1, &format!("auth register --user alice --auth-id {login}"));
+    servers.ok(1, "nodes delete --identifier 1 --force");
     servers.list(5);
     servers.start(4);
     servers.wait_for_voters(4, &[1, 2, 3, 4]).await;
     servers.ok(4, "cluster wait --timeout 90s");
+    servers.ok(4, "users create bob");
 }

@@ -77,7 +77,7 @@ pub(crate) use service::PodService;
 pub use size::{InvalidSize, MAX_REPLICAS, parse_size};
 pub use volume::{PREVIOUS, allow_bootstrap, has_left, request_recovery, request_rejoin, stored_id};
 
-use crate::import_hold::is_in_service;
+use crate::import_hold::is_new;
 use crate::{Cluster, Options, RunningReplica, StartError};
 use std::sync::Arc;
 use tokio::sync::watch;
@@ -107,7 +107,7 @@ impl Cluster {
     /// Returns why a new cluster is not complete yet, with the remedy. One that is in service can grow by one server at
     /// a time, with a health check after each.
     pub fn formation_obstacle(&self) -> Option<String> {
-        let is_new = !is_in_service(&self.root_view());
+        let is_new = is_new(&self.root_view());
         self.awaited_servers().filter(|_| is_new).or_else(|| self.missing_evidence()).filter(|_| self.scope.is_none())
     }
 

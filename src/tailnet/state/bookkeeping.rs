@@ -99,3 +99,10 @@ pub(super) struct RememberedRequest {
     pub response: String,
     pub at: Time,
 }
+
+impl crate::State {
+    /// Returns true if a node has ever registered, even if none is left.
+    pub fn has_had_nodes(&self) -> bool {
+        self.tables.counters.get(&()).is_some_and(|counters| counters.nodes > 0)
+    }
+}
