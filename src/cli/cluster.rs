@@ -243,7 +243,8 @@ async fn status(context: &mut Context<'_>) -> Result<(), Error> {
     let text = show::status(&answer, context.terminal.style(), &context.invocation());
     context.show(text.trim_end_matches('\n'), &answer)?;
     let status = answer.status;
-    if can_write(&status) && status.leader.is_some() && status.writes_refused.is_none() && answer.joins_fail.is_none() {
+    let admits_clients = answer.joins_fail.is_none() && answer.forming.is_none();
+    if can_write(&status) && status.leader.is_some() && status.writes_refused.is_none() && admits_clients {
         Ok(())
     } else {
         Err(Error::Shown)

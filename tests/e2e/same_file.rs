@@ -208,6 +208,8 @@ async fn cluster_is_not_healthy_until_every_listed_server_has_joined() {
     servers.start(1);
     servers.wait_for_voters(1, &[1]).await;
     servers.wait_for_status(1, "still forming, because only 1 of 3 servers have joined").await;
+    let output = servers.command(1, "cluster status").output().unwrap();
+    assert!(!output.status.success() && output.stdout.starts_with(b"FORMING: 1 of 1 replica"), "{output:?}");
     for line in ["cluster wait --timeout 0s", "users create alice"] {
         let output = servers.command(1, line).env("QUORUMSCALE_CLI_TIMEOUT", "60s").output().unwrap();
         let error = String::from_utf8_lossy(&output.stderr);

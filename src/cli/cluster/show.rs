@@ -87,6 +87,7 @@ fn headline(answer: &ClusterAnswer) -> (String, Color) {
     }
     let (label, status_color) = match status.unstable {
         _ if answer.joins_fail.is_some() => ("CLIENTS CANNOT JOIN", Color::Red),
+        _ if answer.forming.is_some() => ("FORMING", Color::Yellow),
         Some(_) => ("UNSTABLE", Color::Red),
         None if healthy_count == total && answer.joins_degraded.is_none() => ("healthy", Color::Green),
         None => ("DEGRADED", Color::Yellow),

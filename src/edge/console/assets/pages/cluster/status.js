@@ -61,6 +61,7 @@ export function verdict(status, link) {
     return notice("bad", "The cluster accepts only essential changes, such as revocations", status.writes_refused);
   if (status.writes_refused) return notice("bad", "The cluster refuses changes", status.writes_refused);
   if (status.joins_fail) return notice("bad", "Machines cannot join", sentence(status.joins_fail), link);
+  if (status.forming) return notice("bad", "The cluster is still forming", sentence(status.forming), link);
   if (status.unstable)
     return notice("bad", "The cluster is unstable", sentence(status.unstable), ...unhealthy.map(remedy), link);
   if (unhealthy.length > 0)
