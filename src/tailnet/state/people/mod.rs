@@ -21,6 +21,7 @@ pub mod assets;
 pub mod chain;
 pub mod creators;
 pub(crate) mod deleted_logins;
+mod departures;
 pub mod directory;
 pub mod end_date;
 pub(crate) mod guests;

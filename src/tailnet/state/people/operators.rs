@@ -6,7 +6,7 @@
 use super::assets::{self, Asset, AssetId};
 use super::issuance::{self, Issuance};
 use super::notice::{self, Doubt, Notice};
-use super::{chain, mail_server, suspension, unknown_creators};
+use super::{chain, departures, mail_server, suspension, unknown_creators};
 use crate::apply::Transaction;
 use crate::credential::console;
 use crate::table::Issuances;
@@ -67,12 +67,14 @@ pub(crate) fn forget(txn: &mut Transaction) {
     }
 }
 
-/// Finds the operators behind the credentials of earlier releases in the hosted tailnets' audit logs.
+/// Finds the operators behind the credentials of earlier releases in the hosted tailnets' audit logs, and gives
+/// notice to the secrets that a former operator may know.
 pub(crate) fn recover(root: &mut Transaction) {
     if !root.has_hosted() {
         return;
     }
     let default = State::clone(root);
+    let leavers = departures::all(&default);
     let is_operator =
         |id: &UserId| default.user(*id).is_some_and(|it| !it.is_disabled() && it.access.role == Role::Admin);
     tailnets::apply::for_each(root, &mut |txn| {
@@ -89,6 +91,9 @@ pub(crate) fn recover(root: &mut Transaction) {
                 }
             }
         }
+        unknown_creators::follow_departures(txn, &leavers, Doubt::DepartedOperator, |issuance, operator| {
+            issuance.departed_operators.insert(operator);
+        });
         Ok(Done::Nothing)
     });
 }

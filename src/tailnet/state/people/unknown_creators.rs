@@ -4,18 +4,19 @@
 //! admins again. Cluster operators count as admins of every hosted tailnet.
 
 use super::assets::AssetId;
+use super::departures::{self, Departures};
 use super::issuance::{self, Issuance};
 use super::notice::{self, Doubt};
 use super::offboarding::Precaution;
-use super::{assets, chain, directory, operators, suspension};
+use super::{assets, chain, operators, suspension};
 use crate::apply::Transaction;
 use crate::credential::console;
 use crate::table::{ConsoleSessions, People};
-use crate::{Actor, AuditTarget, ConsoleSession, Credential, Issuer, Refused, Role, State, UserConflict, UserId};
+use crate::{Actor, ConsoleSession, Credential, Issuer, Refused, Role, State, UserConflict, UserId};
 use std::collections::BTreeSet;
 
 /// Records the admins as the possible creators of an earlier release's credentials whose origin the audit log doesn't
-/// show, and of everything that was created with them.
+/// show, and of everything that was created with them. Also gives the notice that earlier departures did not give.
 pub(crate) fn presume(txn: &mut Transaction) {
     // The person who opened a sign-in link is recorded only with its session, which is gone.
     let names_creator = |actor: &Actor| !actor.to_string().contains("console session ");
@@ -30,37 +31,35 @@ pub(crate) fn presume(txn: &mut Transaction) {
         .map(|asset| asset.id.row())
         .filter(|row| !recorded.contains(row))
         .collect();
-    let present = txn.users().map(|user| (user.id, user.access.role));
-    let deleted = directory::deleted::all(txn).map(|(_, it, _)| (it.user.id, it.user.access.role));
-    let mut admins: BTreeSet<UserId> =
-        present.chain(deleted).filter(|(_, role)| *role == Role::Admin).map(|(id, _)| id).collect();
-    admins.extend(admins_in_audit_log(txn));
-    let has_leaver = admins.iter().any(|id| !is_admin(txn, *id));
+    let leavers = departures::all(txn);
+    let mut admins: BTreeSet<UserId> = txn.users().map(|user| user.id).filter(|id| is_admin(txn, *id)).collect();
+    admins.extend(leavers.keys().copied());
     for row in chain::with_descendants(txn, unknown) {
         issuance::edit_row(txn, &row, |issuance| issuance.possible_creators.clone_from(&admins));
-        if has_leaver {
+        if !leavers.is_empty() {
             notice::give(txn, &row, Doubt::UnknownCreator);
         }
     }
+    follow_departures(txn, &leavers, Doubt::UnknownCreator, |it, admin| _ = it.possible_creators.insert(admin));
 }
 
-/// Returns the current and former admins, including demoted and purged ones.
-fn admins_in_audit_log(state: &State) -> BTreeSet<UserId> {
-    let (mut admins, mut deleted) = (BTreeSet::new(), BTreeSet::new());
-    for record in state.audit().filter(|it| it.action == "user.access" || it.action == "user.delete") {
-        let Some(facts) = state.audit_facts(record.id) else { continue };
-        let Some(AuditTarget::User(id)) = facts.resource.map(|it| it.target) else { continue };
-        if record.action == "user.delete" {
-            deleted.insert(id);
-        }
-        let mut roles = facts.changes.iter().filter(|it| it.field == "role").flat_map(|it| [&it.before, &it.after]);
-        if roles.any(|role| role.as_str() == Some("admin")) {
-            admins.insert(id);
+/// Gives notice to the secrets that the admins who left before the upgrade may know, and closes the admin socket's
+/// sessions among them. `record` adds an admin to a credential's issuance.
+pub(super) fn follow_departures(
+    txn: &mut Transaction,
+    leavers: &Departures,
+    doubt: Doubt,
+    record: fn(&mut Issuance, UserId),
+) {
+    let mut known = BTreeSet::new();
+    for (admin, rows) in departures::known_rows(txn, leavers) {
+        for row in rows {
+            issuance::edit_row(txn, &row, |issuance| record(issuance, admin));
+            notice::give(txn, &row, doubt);
+            known.insert(row);
         }
     }
-    // A missing user without a deletion entry was merged, so they did not leave.
-    admins.retain(|id| state.user(*id).is_some() || deleted.contains(id));
-    admins
+    close_socket_sessions_where(txn, &|id| known.contains(&AssetId::Session(id.to_owned()).row()));
 }
 
 /// Gives notice when an admin leaves, and keeps them from using that time to get their rights back.
@@ -127,12 +126,16 @@ fn ownerless_sessions(state: &State) -> Vec<&ConsoleSession> {
 /// Closes the admin socket's sessions and links that depend on no person, except the one that the caller's needs.
 pub(super) fn close_socket_sessions(txn: &mut Transaction) {
     let own = match &txn.caller.credential {
-        Some(Credential::Session(id, _)) => Some(first_session(txn, id)),
+        Some(Credential::Session(id, _)) => Some(first_session(txn, id).to_owned()),
         _ => None,
     };
+    close_socket_sessions_where(txn, &|id| own.as_deref() != Some(id));
+}
+
+fn close_socket_sessions_where(txn: &mut Transaction, matches: &dyn Fn(&str) -> bool) {
     let sessions = ownerless_sessions(txn).into_iter();
     let closed: Vec<String> = sessions
-        .filter(|it| it.issuer == Some(Issuer::Socket) && own != Some(it.id.as_str()))
+        .filter(|it| it.issuer == Some(Issuer::Socket) && matches(it.id.as_str()))
         .map(|it| it.id.clone())
         .collect();
     for id in &closed {

@@ -120,15 +120,6 @@ fn offboarding_a_demoted_admin_stops_only_the_keys_from_their_time() {
     assert_eq!([own, other, later].map(|key| works(&world, key)), [false, false, true]);
 }
 
-#[test]
-fn demotion_before_the_switch_gives_no_notice() {
-    let mut world = World::with_format(settings(), PREVIOUS_FORMAT);
-    set_role(&mut world, BOB, Role::Admin);
-    api_key(&mut world, None, "");
-    set_role(&mut world, BOB, Role::Member);
-    assert!(keys_in(&world.state, "issuances").is_empty() && suspension::handover_end(&world.state).is_none());
-}
-
 fn create_bobs_tagged_key(world: &mut World) {
     world.ok(crate::access::key("servers", Owner::Tags(tags(&["tag:db"])), false, Some(BOB)));
 }

@@ -264,6 +264,101 @@ fn operators_departure_reaches_the_sockets_secrets_in_hosted_tailnets() {
     }
 }
 
+/// Runs a command a minute later, as the admin socket does.
+fn on_socket(world: &mut World, command: Command) {
+    world.wait(60);
+    request(world, Caller::default(), command).unwrap();
+}
+
+fn socket_key(world: &mut World, prefix: &str) -> ApiKeyId {
+    on_socket(world, new_key(prefix));
+    world.state.api_key_by_prefix(prefix).unwrap().id
+}
+
+#[test]
+fn upgrade_gives_notice_to_the_sockets_secrets_from_before_a_departure() {
+    let offboarding = offboarding::Offboarding { user: BOB, transfer: None, revoke: BTreeSet::new() };
+    let endings = [
+        Command::People(PeopleEdit::Offboard(offboarding)),
+        disable(BOB, true),
+        set_access(BOB, Role::Member),
+        Command::DeleteUser { id: BOB },
+    ];
+    for (number, ending) in endings.into_iter().enumerate() {
+        let mut world = with_admin_bob(PREVIOUS_FORMAT);
+        let older = socket_key(&mut world, "older");
+        world.ok(start_session(&world, "older", Issuer::Socket));
+        on_socket(&mut world, ending);
+        let (newer, derived) = (socket_key(&mut world, "newer"), oauth_client(&mut world, older));
+        world.ok(start_session(&world, "newer", Issuer::Socket));
+        assert!(suspension::handover_end(&world.state).is_none(), "ending {number}");
+
+        upgrade(&mut world);
+        let deadline = world.state.clock() + suspension::HANDOVER;
+        assert_eq!(deadlines(&world.state), [Some(deadline); 2], "ending {number}");
+        let open = ["older", "newer"].map(|id| world.state.console_session(id).is_some());
+        assert_eq!(open, [false, true], "ending {number}");
+        if world.state.user(BOB).is_some() {
+            let comeback = if is_disabled(&world, BOB) { disable(BOB, false) } else { set_access(BOB, Role::Admin) };
+            assert_refused(world.run_as(through(Some(older)), comeback), "rights back");
+        }
+        for (seconds, expected) in [(NOTICE - HOUR, true), (HOUR, false)] {
+            advance(&mut world, seconds);
+            let working = [works(&world, older), client_works(&world, &derived), works(&world, newer)];
+            assert_eq!(working, [expected, expected, true], "ending {number}");
+        }
+    }
+}
+
+#[test]
+fn upgrade_gives_notice_to_the_successor_of_a_key_from_before_a_departure() {
+    let mut world = with_admin_bob(PREVIOUS_FORMAT);
+    let older = socket_key(&mut world, "older");
+    on_socket(&mut world, disable(BOB, true));
+    world.wait(60);
+    request(&mut world, through(Some(older)), new_key("successor")).unwrap();
+    on_socket(&mut world, Command::DeleteApiKey { id: older });
+    upgrade(&mut world);
+    assert_eq!(deadlines(&world.state).len(), 1);
+}
+
+#[test]
+fn upgrade_leaves_the_sockets_secrets_alone_if_no_admin_has_left_since() {
+    let histories = [
+        (vec![], vec![disable(ALICE, true)]),
+        (vec![], vec![disable(BOB, true), disable(BOB, false)]),
+        (vec![set_access(BOB, Role::Member)], vec![disable(BOB, true)]),
+        (vec![disable(BOB, true)], vec![Command::DeleteUser { id: BOB }]),
+    ];
+    for (number, (before, after)) in histories.into_iter().enumerate() {
+        let mut world = with_admin_bob(PREVIOUS_FORMAT);
+        before.into_iter().for_each(|command| on_socket(&mut world, command));
+        let key = socket_key(&mut world, "socket");
+        world.ok(start_session(&world, "root", Issuer::Socket));
+        after.into_iter().for_each(|command| on_socket(&mut world, command));
+        upgrade(&mut world);
+        assert!(world.state.console_session("root").is_some(), "history {number}");
+        advance(&mut world, NOTICE + HOUR);
+        assert!(works(&world, key) && deadlines(&world.state).is_empty(), "history {number}");
+    }
+}
+
+#[test]
+fn upgrade_gives_notice_in_hosted_tailnets_for_an_operator_who_has_left() {
+    for returns in [false, true] {
+        let mut world = with_admin_bob(PREVIOUS_FORMAT);
+        host_from_socket(&mut world);
+        store_rows(&mut world);
+        on_socket(&mut world, disable(BOB, true));
+        upgrade(&mut world);
+        assert!(hosted_key_works(&world) && acme(&world).console_session("root").is_none());
+        assert_eq!(deadlines(acme(&world)).len(), 2);
+        world.ok(disable(BOB, !returns));
+        advance(&mut world, NOTICE + HOUR);
+        assert_eq!(hosted_key_works(&world), returns);
+    }
+}
+
 #[test]
 fn hosted_notice_ends_when_all_operators_and_admins_are_back() {
     for last in 0..3 {
