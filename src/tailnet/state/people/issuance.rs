@@ -39,6 +39,9 @@ pub(crate) struct Issuance {
     /// The people who had left before the upgrade. The credential works until the end of the handover.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub excused: BTreeSet<UserId>,
+    /// Those people and that end, once it has passed. They are kept in case the clock turns out to have been wrong.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub formerly_excused: BTreeSet<(UserId, Time)>,
     /// Whether the account of one of the people was reset, so that an intruder may know the secret, or whether this is a
     /// revoked destination or derives from an operator's revoked credential.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -531,7 +534,17 @@ fn replace(issuance: &Issuance, from: UserId, to: UserId) -> Issuance {
         [&issuance.people, &issuance.demoted, &issuance.excused, &issuance.possible_creators, &issuance.former_admins]
             .map(|all| all.iter().copied().map(follow).collect());
     let person = issuance.person.map(follow);
-    Issuance { person, people, demoted, excused, possible_creators, former_admins, ..issuance.clone() }
+    let formerly_excused = issuance.formerly_excused.iter().map(|(user, end)| (follow(*user), *end)).collect();
+    Issuance {
+        person,
+        people,
+        demoted,
+        excused,
+        formerly_excused,
+        possible_creators,
+        former_admins,
+        ..issuance.clone()
+    }
 }
 
 pub(super) fn transfer(txn: &mut Transaction, id: &AssetId, from: UserId, to: UserId) {

@@ -348,6 +348,13 @@ pub(crate) fn rewind(txn: &mut Transaction, expiry: &dyn Fn(Time, Time) -> Time)
     }
     invites::rewind(txn, expiry);
     accounts::rewind(txn);
-    notice::rewind(txn);
+    notice::rewind(txn, expiry);
+    // Only the default tailnet is reconciled after a correction, which may have enabled users.
+    if txn.tailnet().is_some() && txn.has_current_rules() {
+        for id in txn.touched_users() {
+            _ = unknown_creators::follow_user(txn, id);
+        }
+        named_users::reconcile(txn);
+    }
     throttle::clear(txn);
 }

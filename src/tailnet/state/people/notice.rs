@@ -5,7 +5,7 @@
 
 use super::assets::AssetId;
 use super::issuance::{self, Issuance};
-use super::{operators, suspension, unknown_creators};
+use super::{Rewind, operators, suspension, unknown_creators};
 use crate::apply::Transaction;
 use crate::table::{Handover, Issuances};
 use crate::{Refused, State, Time};
@@ -16,6 +16,20 @@ pub(crate) struct Notice {
     pub doubt: Doubt,
     /// When the credential stops working, or `None` if it has.
     pub end: Option<Time>,
+    /// The end, once it has passed. It is kept in case the clock turns out to have been wrong.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub passed_end: Option<Time>,
+}
+
+impl Notice {
+    pub(super) fn until(end: Time, doubt: Doubt) -> Self {
+        Self { doubt, end: Some(end), passed_end: None }
+    }
+
+    /// Returns the notice as it stands at `now`, if it ends at `end`.
+    fn at(self, now: Time, end: Time) -> Self {
+        if now < end { Self::until(end, self.doubt) } else { Self { end: None, passed_end: Some(end), ..self } }
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, strum::Display)]
@@ -35,7 +49,7 @@ pub(crate) enum Doubt {
 /// Starts the notice of the credential in a row, unless it has one.
 pub(super) fn give(txn: &mut Transaction, row: &str, doubt: Doubt) {
     let end = txn.now() + suspension::HANDOVER;
-    issuance::edit_row(txn, row, |issuance| _ = issuance.notice.get_or_insert(Notice { doubt, end: Some(end) }));
+    issuance::edit_row(txn, row, |issuance| _ = issuance.notice.get_or_insert(Notice::until(end, doubt)));
     if suspension::handover_end(txn).is_none() {
         txn.put::<Handover>((), end);
     }
@@ -102,29 +116,48 @@ pub(super) fn follow_trust(state: &State, id: &AssetId, issuance: &mut Issuance)
 /// Ends the handover, and suspends the credentials whose notice is over. The next notice to end sets the timer again.
 pub(super) fn expire(txn: &mut Transaction) -> Result<(), Refused> {
     let now = txn.now();
-    if suspension::handover_end(txn).is_none_or(|end| now < end) {
-        return Ok(());
-    }
+    let Some(due) = suspension::handover_end(txn).filter(|end| *end <= now) else { return Ok(()) };
     edit_all(txn, &|issuance| {
-        issuance.excused.clear();
-        issuance.notice = issuance.notice.map(|it| Notice { end: it.end.filter(|end| now < *end), ..it });
+        let excused = std::mem::take(&mut issuance.excused);
+        issuance.formerly_excused.extend(excused.into_iter().map(|user| (user, due)));
+        issuance.notice = issuance.notice.map(|it| it.end.map_or(it, |end| it.at(now, end)));
     });
-    let next = txn.tables.issuances.values().filter_map(|it| it.notice?.end).min();
+    set_timer(txn, None);
+    operators::end_blocked(txn).map(drop)
+}
+
+/// Adjusts the deadlines after cluster time was moved back, and restores those that passed only because it was ahead.
+pub(super) fn rewind(txn: &mut Transaction, expiry: Rewind) {
+    let now = txn.now();
+    let corrected = |end: Time| expiry(end - suspension::HANDOVER, end).min(now + suspension::HANDOVER);
+    let passed = txn.tables.issuances.values().flat_map(|it| it.formerly_excused.iter().map(|(_, end)| *end));
+    let restored = passed.map(corrected).filter(|end| now < *end);
+    let handover = restored.chain(suspension::handover_end(txn).map(corrected)).min();
+    edit_all(txn, &|issuance| {
+        for (user, end) in std::mem::take(&mut issuance.formerly_excused) {
+            if now < corrected(end) {
+                issuance.excused.insert(user);
+            } else {
+                issuance.formerly_excused.insert((user, corrected(end)));
+            }
+        }
+        issuance.notice = issuance.notice.map(|it| match (it.end, it.passed_end) {
+            (Some(end), _) => Notice::until(corrected(end), it.doubt),
+            (None, Some(end)) => it.at(now, corrected(end)),
+            // Offboarding has suspended it without a deadline.
+            (None, None) => it,
+        });
+    });
+    set_timer(txn, handover);
+}
+
+/// Sets the timer to the end of the handover or of the next notice, whichever is earlier.
+fn set_timer(txn: &mut Transaction, handover: Option<Time>) {
+    let next = txn.tables.issuances.values().filter_map(|it| it.notice?.end).chain(handover).min();
     match next {
         Some(next) => txn.put::<Handover>((), next),
         None => txn.delete::<Handover>(&()),
     }
-    operators::end_blocked(txn).map(drop)
-}
-
-/// Adjusts the deadlines after cluster time was moved back.
-pub(super) fn rewind(txn: &mut Transaction) {
-    let Some(end) = suspension::handover_end(txn) else { return };
-    let latest = txn.now() + suspension::HANDOVER;
-    txn.put::<Handover>((), end.min(latest));
-    edit_all(txn, &|issuance| {
-        issuance.notice = issuance.notice.map(|it| Notice { end: it.end.map(|end| end.min(latest)), ..it });
-    });
 }
 
 fn edit_all(txn: &mut Transaction, change: &dyn Fn(&mut Issuance)) {

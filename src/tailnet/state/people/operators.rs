@@ -36,7 +36,7 @@ pub(crate) fn behind(root: &State, credential: Option<&Credential>) -> Operators
     let (issuance, _) = Issuance::by_credential(root, credential.filter(|_| root.has_current_rules()));
     let has_leaver = issuance.excused.iter().any(|user| issuance.role_allowed_by(root, *user) != Some(Role::Admin));
     let ends = [issuance.notice.and_then(|it| it.end), suspension::handover_end(root).filter(|_| has_leaver)];
-    let notice = ends.into_iter().flatten().min().map(|end| Notice { doubt: Doubt::UnknownOperator, end: Some(end) });
+    let notice = ends.into_iter().flatten().min().map(|end| Notice::until(end, Doubt::UnknownOperator));
     Operators { people: issuance.people, issuers: issuance.issuers, notice }
 }
 
@@ -171,7 +171,7 @@ pub(super) fn after_revocation(root: &mut Transaction, revoked: &BTreeSet<String
 
 /// Gives notice to the credentials that were created with those in `rows`.
 pub(super) fn give_notice(root: &mut Transaction, rows: &BTreeSet<String>) {
-    let notice = Notice { doubt: Doubt::UnknownOperator, end: Some(root.now() + suspension::HANDOVER) };
+    let notice = Notice::until(root.now() + suspension::HANDOVER, Doubt::UnknownOperator);
     let matches = |it: &Issuance| it.notice.is_none() && !it.operator_issuers.is_disjoint(rows);
     edit_where(root, &matches, &|_, issuance| issuance.notice = Some(notice));
 }

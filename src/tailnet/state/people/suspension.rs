@@ -10,9 +10,7 @@ use super::issuance::{self, Issuance};
 use super::{admission, directory, named_users, operators};
 use crate::apply::{Edited, Transaction};
 use crate::credential::console;
-use crate::table::{
-    ApiKeys, Directories, FederatedIdentities, Handover, Issuances, OauthClients, PreAuthKeys, Users, Webhooks,
-};
+use crate::table::{ApiKeys, Directories, FederatedIdentities, Handover, OauthClients, PreAuthKeys, Users, Webhooks};
 use crate::{
     Done, Expiry, Missing, Node, Owner, Refused, Role, SecretHash, State, Time, User, UserConflict, UserId, node,
 };
@@ -265,14 +263,22 @@ pub(super) fn check_comeback(txn: &Transaction, excused: &BTreeSet<UserId>) -> R
 /// Keeps the handover from covering a later decision about a user, or from letting them undo an earlier one.
 pub(super) fn follow_user(txn: &mut Transaction, id: UserId) -> Result<(), Refused> {
     let (old, new) = rights(txn, id);
-    if handover_end(txn).is_none() || old == new && txn.offboarded != Some(id) {
+    if old == new && txn.offboarded != Some(id) {
         return Ok(());
     }
-    check_comeback(txn, &Issuance::by_caller(txn).0.excused)?;
-    for (row, issuance) in txn.tables.issuances.clone().iter().filter(|(_, it)| new <= old && it.excused.contains(&id))
-    {
-        let excused = issuance.excused.iter().copied().filter(|user| *user != id).collect();
-        txn.put::<Issuances>(row.clone(), Issuance { excused, ..Issuance::clone(issuance) });
+    if handover_end(txn).is_some() {
+        check_comeback(txn, &Issuance::by_caller(txn).0.excused)?;
+    }
+    if new > old {
+        return Ok(());
+    }
+    let names_user =
+        |it: &Issuance| it.excused.contains(&id) || it.formerly_excused.iter().any(|(user, _)| *user == id);
+    for (row, _) in txn.tables.issuances.clone().iter().filter(|(_, it)| names_user(it)) {
+        issuance::edit_row(txn, row, |issuance| {
+            issuance.excused.remove(&id);
+            issuance.formerly_excused.retain(|(user, _)| *user != id);
+        });
     }
     Ok(())
 }

@@ -43,7 +43,7 @@ pub(super) fn take(txn: &mut Transaction, admin: UserId, credentials: Vec<Asset>
         issuance::edit_row(txn, &row, |it| {
             it.possible_creators.insert(admin);
             if precaution == Precaution::Suspension && !own.contains(&row) {
-                it.notice = Some(Notice { doubt: Doubt::UnknownCreator, end: None });
+                it.notice = Some(Notice { doubt: Doubt::UnknownCreator, end: None, passed_end: None });
             }
         });
         let state = if suspension::is_suspended(txn, &id) { "is suspended" } else { "stops within 14 days" };

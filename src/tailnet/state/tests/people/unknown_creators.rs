@@ -383,6 +383,68 @@ fn hosted_notice_ends_when_all_operators_and_admins_are_back() {
 }
 
 #[test]
+fn clock_correction_restores_the_notice_that_a_jump_ended() {
+    let mut world = with_admin_bob(COMMAND_FORMAT);
+    let key = api_key(&mut world, None, "");
+    world.ok(disable(BOB, true));
+    let before = deadlines(&world.state);
+    advance(&mut world, NOTICE + HOUR);
+    assert!(!works(&world, key));
+    set_back(&mut world, NOTICE + HOUR);
+    assert!(works(&world, key));
+    assert_eq!(deadlines(&world.state), before);
+    advance(&mut world, NOTICE);
+    assert!(!works(&world, key));
+}
+
+#[test]
+fn clock_correction_keeps_the_suspensions_that_the_jump_did_not_cause() {
+    let mut world = with_admin_bob(COMMAND_FORMAT);
+    set_role(&mut world, ALICE, Role::Admin);
+    let client = oauth_client_as(&mut world, Caller::default());
+    world.ok(disable(ALICE, true));
+    advance(&mut world, NOTICE + HOUR);
+    let key = api_key(&mut world, None, "");
+    offboard(&mut world, BOB, &[]).unwrap();
+    advance(&mut world, YEAR);
+    set_back(&mut world, YEAR);
+    assert_eq!([works(&world, key), client_works(&world, &client)], [false, false]);
+}
+
+#[test]
+fn clock_correction_restores_the_handover_unless_the_leaver_was_disabled_since() {
+    for is_disabled_since in [false, true] {
+        let mut world = with_admin_bob(PREVIOUS_FORMAT);
+        let key = api_key(&mut world, None, "bob");
+        let client = oauth_client(&mut world, key);
+        set_role(&mut world, BOB, Role::Member);
+        upgrade(&mut world);
+        advance(&mut world, NOTICE + HOUR);
+        assert!(!client_works(&world, &client));
+        world.ok(disable(BOB, is_disabled_since));
+        set_back(&mut world, NOTICE + HOUR);
+        assert_eq!(client_works(&world, &client), !is_disabled_since);
+        advance(&mut world, NOTICE);
+        assert!(!client_works(&world, &client));
+    }
+}
+
+#[test]
+fn clock_correction_ends_the_notice_for_a_hosted_admin_whose_end_date_it_restores() {
+    let mut world = World::new();
+    host_from_socket(&mut world);
+    let Ok(Done::User(carol)) = write(&mut world, ACME, create_user("carol")) else { panic!("not a user") };
+    write(&mut world, ACME, set_access(carol.id, Role::Admin)).unwrap();
+    let end_date = AccessEdit::SetEndDate { user: carol.id, end: Some(world.now + Duration::from_secs(YEAR)) };
+    write(&mut world, ACME, Command::People(PeopleEdit::Access(end_date))).unwrap();
+    store_rows(&mut world);
+    advance(&mut world, 2 * YEAR);
+    assert_eq!(deadlines(acme(&world)).len(), 2);
+    set_back(&mut world, 2 * YEAR);
+    assert!(deadlines(acme(&world)).is_empty());
+}
+
+#[test]
 fn older_export_keeps_the_notice_of_the_sockets_secrets() {
     let mut world = with_admin_bob(COMMAND_FORMAT);
     host_from_socket(&mut world);
