@@ -261,8 +261,8 @@ def print_resources(samples: list[dict[str, float]]) -> bool:
 def print_heap_trend(samples: list[dict[str, float]]) -> bool:
     """Prints each heap's seasonal Theil-Sen slope, which peaks don't distort. Returns true if all are level.
 
-    The last third of a whole day has two backup intervals. Only samples at the same point of both are compared, because
-    memory that rises within each interval and is freed at its end would otherwise count as growth.
+    The last third has two backup intervals of a single day, or two of six days. Only samples at the same point of both are
+    compared, because memory that rises within each of them and is freed at its end would otherwise count as growth.
     """
     rows = []
     season, tolerance = DURATION / 6, DURATION / min(SAMPLES, DURATION) / 2

@@ -4,7 +4,6 @@
 prepare_workday() {
   nodes=${NODES:-10000} duration=${DURATION:-3600}
   export DAY=${DAY:-$duration}
-  ((DAY >= duration)) || die "DAY=$DAY: must be at least DURATION ($duration)"
   ((duration >= 10)) || die "DURATION=$duration: must be at least 10 seconds"
   ((nodes / (replicas - 1) <= clients_each)) ||
     die "with $(ulimit -n) open files each, the other replicas cannot accept a restarting one's clients. Raise REPLICAS."

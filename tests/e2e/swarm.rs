@@ -82,4 +82,8 @@ async fn swarm_workday_follows_its_pace() {
         let report = cluster.json(1, &Vec::from_iter(line.split(' ').chain(flags.split(' '))));
         assert_eq!(report["workday"]["change"]["count"].as_u64() > Some(0), has_changes, "{report}");
     }
+    // Ten nodes have two CI jobs a day.
+    let line = format!("debug swarm -n 10 --workday 4s --workday-pace 1s --until connect --settle 0s --servers {url}");
+    let report = cluster.json(1, &Vec::from_iter(line.split(' ').chain(["--auth-key", &key])));
+    assert!(report["workday"]["registration"]["count"].as_u64() > Some(2), "{report}");
 }

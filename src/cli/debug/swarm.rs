@@ -65,7 +65,7 @@ pub(super) struct Swarm {
     /// reusable keys in --auth-key that are not ephemeral
     #[arg(long, value_name = "duration", requires = "auth_key")]
     workday: Option<String>,
-    /// Make --workday the start of a day of this length, instead of compressing a whole day into it
+    /// Length of one simulated day, so that --workday covers the start of a day or several days
     #[arg(long, value_name = "duration", requires = "workday")]
     workday_pace: Option<String>,
     /// Has no effect, because nodes always dial as stock clients do
@@ -214,8 +214,8 @@ fn workday(args: &Swarm) -> Result<Option<WorkdayPlan>, Error> {
     }
     let text = args.workday_pace.as_ref().unwrap_or(text);
     let pace = time("--workday-pace", text)?;
-    if !(duration..=MAX_WORKDAY).contains(&pace) {
-        return Err(Error::message(format!("--workday-pace {text}: must be between --workday and 7d")));
+    if !(Duration::from_secs(1)..=MAX_WORKDAY).contains(&pace) {
+        return Err(Error::message(format!("--workday-pace {text}: must be between 1s and 7d")));
     }
     Ok(Some(WorkdayPlan { duration, pace, command: args.workday_command.clone() }))
 }

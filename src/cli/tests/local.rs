@@ -410,7 +410,7 @@ fn swarm_validates_flags_and_remote_targets() {
         ("--auth-key x --servers http://127.0.0.1:1/path", "must be an http:// or https:// URL"),
         ("--auth-key x --reconnects 0", "--reconnects 0: must be between 1 and"),
         ("--auth-key x --workday 0s", "--workday 0s: must be between 1s and 7d"),
-        ("--auth-key x --workday 1m --workday-pace 1s", "--workday-pace 1s: must be between --workday and 7d"),
+        ("--auth-key x --workday 1m --workday-pace 0s", "--workday-pace 0s: must be between 1s and 7d"),
         ("--auth-key x --workday 1m --until join", "--workday has no effect with --until join: use --until connect"),
         ("--auth-key x --rounds 2 --until connect", "use --until fanout"),
         ("--auth-key x --storm true --until fanout", "use --until storm"),

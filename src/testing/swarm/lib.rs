@@ -118,7 +118,7 @@ impl Plan {
 #[derive(Clone, Debug)]
 pub struct WorkdayPlan {
     pub duration: Duration,
-    /// The length of the day whose start the phase simulates. It is at least `duration`.
+    /// The length of one simulated day. `duration` can cover the start of a day, or several days.
     pub pace: Duration,
     /// A shell command that starts together with the phase.
     pub command: Option<String>,

@@ -48,9 +48,7 @@ pub(super) async fn run(swarm: &Arc<Swarm>, plan: &WorkdayPlan, progress: &Progr
     for node in swarm.nodes() {
         tasks.spawn(day.clone().repeat_updates(node));
     }
-    for job in 0..swarm.plan.connected.div_ceil(NODES_PER_JOB) {
-        tasks.spawn(day.clone().run_job(job));
-    }
+    tasks.spawn(day.clone().run_jobs());
     tasks.spawn(day.clone().probe_changes(always_on.clone()));
     let traffic = async {
         let bar = progress.start("workday", 100);
@@ -161,6 +159,20 @@ impl Day {
                 self.report(&node).await;
             }
         }
+    }
+
+    /// Starts each day's CI jobs.
+    async fn run_jobs(self: Arc<Self>) {
+        let (daily, mut jobs) = (self.swarm.plan.connected.div_ceil(NODES_PER_JOB), JoinSet::new());
+        for day in 0.. {
+            for job in day * daily..(day + 1) * daily {
+                jobs.spawn(self.clone().run_job(job));
+            }
+            if !self.wait(1.0).await {
+                break;
+            }
+        }
+        jobs.join_all().await;
     }
 
     async fn run_job(self: Arc<Self>, job: usize) {
