@@ -392,7 +392,10 @@ impl<'a> Transaction<'a> {
         let changes = self.changes();
         let encode = |record: Option<Arc<dyn StoredRecord>>| record.map(|record| record.value());
         let write = |(key, WrittenRecord { before, now })| Write { key, before: encode(before), after: encode(now) };
-        (std::mem::take(&mut self.written).into_iter().map(write).collect(), changes)
+        let mut written = std::mem::take(&mut self.written);
+        // A record that this command created and deleted was never stored.
+        written.retain(|_, record| record.before.is_some() || record.now.is_some());
+        (written.into_iter().map(write).collect(), changes)
     }
 
     fn changes(&mut self) -> Vec<Change> {
