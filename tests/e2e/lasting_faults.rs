@@ -114,7 +114,11 @@ async fn new_clients_avoid_a_cut_off_or_removed_replica() {
 async fn expired_certificate_fails_the_status() {
     let mut deployment = Deployment::start(Access::DnsName).await;
     deployment.issue_certificate(2020);
-    deployment.restart_each().await;
+    // A replica with this certificate is soon withdrawn, so the URL cannot be expected to be ready between the restarts.
+    for id in 1..=3 {
+        deployment.lan.stop(id).await;
+        deployment.lan.start().await;
+    }
     for text in ["CLIENTS CANNOT JOIN", "the certificate expired at 2020-01-01"] {
         deployment.lan.reports(1, text).await;
     }
