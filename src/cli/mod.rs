@@ -38,7 +38,6 @@ mod debug;
 mod diagnose;
 mod dns;
 mod error;
-mod escape;
 mod federated_identities;
 mod funnel;
 mod generate;
@@ -88,7 +87,6 @@ mod terminal;
 mod trash;
 mod users;
 mod webhooks;
-mod yaml;
 
 #[cfg(test)]
 mod tests;

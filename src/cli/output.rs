@@ -2,8 +2,8 @@
 
 use super::error::Error;
 use super::suggest::UnknownWord;
-use super::yaml;
 use quorumscale_api::types::error_text::scrub;
+use quorumscale_util::{json_writer, yaml_writer};
 use serde::Serialize;
 use std::ffi::OsString;
 
@@ -59,7 +59,9 @@ pub(super) fn payload<T: Serialize>(format: Format, payload: &T) -> Result<Strin
     match format {
         Format::Human | Format::Json => Ok(indented(payload).map_err(failed)? + "\n"),
         Format::JsonLine => Ok(serde_json::to_string(payload).map_err(failed)? + "\n"),
-        Format::Yaml => Ok(yaml::render(&serde_json::to_value(payload).map_err(failed)?) + "\n"),
+        Format::Yaml => {
+            Ok(yaml_writer::from_json(&json_writer::to_vec(payload).map_err(failed)?).map_err(failed)? + "\n")
+        }
     }
 }
 
@@ -76,7 +78,7 @@ pub(super) fn error(format: Format, error: &Error) -> String {
         Format::Human => text,
         Format::Json => indented(&object).unwrap_or_default(),
         Format::JsonLine => object.to_string(),
-        Format::Yaml => yaml::render(&object).trim_end().into(),
+        Format::Yaml => yaml_writer::render(&object).trim_end().into(),
     }
 }
 

@@ -9,6 +9,7 @@ mod flow;
 
 pub(super) use fit::{Column, FittedTable, wrap};
 
+use quorumscale_util::terminal_text;
 use unicode_width::UnicodeWidthStr;
 
 /// The maximum length of a value, in characters. Keys, URLs and error messages are shorter.
@@ -152,7 +153,7 @@ fn bounded(text: &str) -> String {
 
 /// Replaces control characters and bidirectional formatting characters, which could manipulate the terminal.
 pub(super) fn sanitize(text: &str) -> String {
-    text.replace(super::escape::is_unsafe, "\u{fffd}")
+    text.replace(terminal_text::is_unsafe, "\u{fffd}")
 }
 
 /// Applies a color to the text, if one is given.
@@ -163,7 +164,7 @@ pub(super) fn paint(text: &str, color: Option<Color>) -> String {
         Some(Color::Green) => 92,
         Some(Color::Yellow) => 93,
     };
-    super::escape::styled(text, code)
+    terminal_text::styled(text, code)
 }
 
 #[cfg(test)]
@@ -227,7 +228,7 @@ mod tests {
     fn colors_do_not_change_widths() {
         let mut table = Table::new(&["Connected", "x"]);
         table.row(vec![Cell::good("online", true), "1".into()]);
-        let text = crate::cli::escape::escaped(&table.render(TableStyle { width: Some(80), color: true }));
+        let text = terminal_text::escaped(&table.render(TableStyle { width: Some(80), color: true }));
         assert!(text.contains("\x1b[92monline\x1b[0m     1"), "{text:?}");
     }
 }

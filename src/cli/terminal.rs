@@ -3,8 +3,8 @@
 //! Output includes text that users, nodes and tenants chose, so everything is escaped here, whatever its source.
 
 use super::error::Error;
-use super::escape::escaped;
 use super::table::TableStyle;
+use quorumscale_util::terminal_text::escaped;
 use quorumscale_util::text_file;
 use std::io::{BufRead, ErrorKind, IsTerminal, Write};
 

@@ -33,6 +33,7 @@ pub mod sensitive;
 pub mod shell;
 pub mod small_map;
 pub mod supervisor;
+pub mod terminal_text;
 pub mod text_file;
 pub mod time;
 pub mod timer_coalescing;
@@ -41,5 +42,6 @@ pub mod typed;
 pub mod udp;
 pub mod work;
 pub mod yaml;
+pub mod yaml_writer;
 
 pub use built::Built;

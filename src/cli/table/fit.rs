@@ -2,6 +2,7 @@
 
 use super::{Cell, Table, TableStyle, paint, sanitize};
 use crate::cli::terminal::Terminal;
+use quorumscale_util::terminal_text;
 use unicode_width::{UnicodeWidthChar, UnicodeWidthStr};
 
 /// The space between two columns.
@@ -132,7 +133,7 @@ pub(super) fn total(slots: &[Slot]) -> usize {
 pub(super) fn grid(table: &Table, slots: &[Slot], color: bool) -> Vec<String> {
     let titles: Vec<Cell> = table.header.iter().map(|title| title.to_uppercase().into()).collect();
     let header = line(slots, &titles, 0, false);
-    let mut lines = vec![if color { crate::cli::escape::styled(&header, 1) } else { header }];
+    let mut lines = vec![if color { terminal_text::styled(&header, 1) } else { header }];
     for row in &table.rows {
         let height = slots.iter().map(|slot| row[slot.index].lines.len()).max().unwrap_or(0);
         lines.extend((0..height).map(|number| line(slots, row, number, color)));

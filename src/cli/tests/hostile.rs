@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::cli::CATALOG;
-use crate::cli::escape::is_unsafe;
+use quorumscale_util::terminal_text::is_unsafe;
 use serde_json::{Value, json};
 
 /// Sets the window's title, clears the screen, uses one of our own colors, overwrites the line and reverses the rest.

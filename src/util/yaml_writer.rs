@@ -3,8 +3,13 @@
 
 use serde_json::Value;
 
+/// Converts JSON, so that most of the work is compiled here, and not with a caller that is optimized for build time.
+pub fn from_json(json: &[u8]) -> serde_json::Result<String> {
+    serde_json::from_slice(json).map(|value| render(&value))
+}
+
 /// Renders a value with a trailing newline.
-pub(super) fn render(value: &Value) -> String {
+pub fn render(value: &Value) -> String {
     let mut text = String::new();
     match value {
         Value::Object(map) if !map.is_empty() => entries(map, 0, &mut text),
@@ -84,7 +89,7 @@ fn string(text: &str) -> String {
     if is_time(text) {
         return text.into();
     }
-    let control = text.chars().any(|c| super::escape::is_unsafe(c) || c == '\u{feff}');
+    let control = text.chars().any(|c| crate::terminal_text::is_unsafe(c) || c == '\u{feff}');
     if text.is_empty() || control || is_ambiguous(text) {
         return serde_json::to_string(text).unwrap_or_default();
     }

@@ -7,17 +7,17 @@ use std::sync::LazyLock;
 static OWN_ESCAPE: LazyLock<String> = LazyLock::new(|| format!("\x1b{:032x}", rand::random::<u128>()));
 
 /// Returns text that [`escaped`] shows with a graphic rendition, such as 1 for bold.
-pub(super) fn styled(text: &str, code: u8) -> String {
+pub fn styled(text: &str, code: u8) -> String {
     format!("{0}[{code}m{text}{0}[0m", *OWN_ESCAPE)
 }
 
 /// Returns true for control characters, line separators and changes of writing direction.
-pub(super) fn is_unsafe(c: char) -> bool {
+pub fn is_unsafe(c: char) -> bool {
     c.is_control() || matches!(c, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
 }
 
 /// Escapes all unsafe characters except tabs and line ends. JSON and YAML strings keep their value with this notation.
-pub(super) fn escaped(text: &str) -> String {
+pub fn escaped(text: &str) -> String {
     let mut result = String::with_capacity(text.len());
     for (number, part) in text.split(OWN_ESCAPE.as_str()).enumerate() {
         result.extend((number > 0).then_some('\x1b'));
