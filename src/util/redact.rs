@@ -50,7 +50,11 @@ macro_rules! redacted_debug {
 
 /// Removes the secrets from every string in a value.
 pub fn json(value: &mut Value) {
-    for_each_string(value, &mut |string| *string = text(string).into());
+    for_each_string(value, &mut |string| {
+        if let Cow::Owned(redacted) = text(string) {
+            *string = redacted;
+        }
+    });
 }
 
 /// Calls `visit` for every string in a value.

@@ -5,8 +5,9 @@ use super::AuditList;
 use crate::table::compressed::Stored;
 use crate::{AuditRecord, State, Time};
 use memchr::memmem::Finder;
+use std::borrow::Borrow;
 use std::ops::RangeBounds;
-use std::sync::LazyLock;
+use std::sync::{Arc, LazyLock};
 
 type Key = (u64, u64);
 
@@ -46,9 +47,18 @@ impl State {
         AuditList::ALL.into_iter().map(count).sum()
     }
 
-    /// Returns the entries at or after `time`, oldest first.
-    pub fn audit_since(&self, time: Time) -> impl Iterator<Item = AuditRecord> + '_ {
-        merge(AuditList::ALL.map(|list| self.audit_rows(self.keys_from(list, &|record| record.time >= time))), |id| id)
+    /// Returns the entries at or after `time`, oldest first. The iterator owns its view, so that an export can pause without
+    /// searching for its position again.
+    pub fn audit_since(self: Arc<Self>, time: Time) -> impl Iterator<Item = AuditRecord> + Send + 'static {
+        let lists = AuditList::ALL.map(|list| {
+            let (view, (mut next, last)) = (self.clone(), self.keys_from(list, &|it| it.time >= time).into_inner());
+            std::iter::from_fn(move || {
+                let (&(list, number), stored) = view.tables.audit.range(next..=last).next()?;
+                next = (list, number + 1);
+                Some(stored.clone())
+            })
+        });
+        merge(lists, |id| id)
     }
 
     fn audit_rows<R: RangeBounds<Key>>(&self, keys: R) -> impl DoubleEndedIterator<Item = &Stored<Key, AuditRecord>> {
@@ -80,11 +90,11 @@ impl State {
 }
 
 /// Decodes lists that are sorted by `rank` of their entries' IDs, and merges them.
-fn merge<'a>(
-    lists: [impl Iterator<Item = &'a Stored<Key, AuditRecord>>; AuditList::ALL.len()],
+fn merge(
+    lists: [impl Iterator<Item: Borrow<Stored<Key, AuditRecord>>>; AuditList::ALL.len()],
     rank: fn(u64) -> u64,
 ) -> impl Iterator<Item = AuditRecord> {
-    let mut lists = lists.map(|list| list.map(Stored::decode).peekable());
+    let mut lists = lists.map(|list| list.map(|stored| stored.borrow().decode()).peekable());
     std::iter::from_fn(move || {
         let heads = lists.iter_mut().filter_map(|list| Some((rank(list.peek()?.id), list)));
         heads.min_by_key(|(rank, _)| *rank)?.1.next()

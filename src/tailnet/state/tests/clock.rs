@@ -108,5 +108,5 @@ fn audit_log_stays_searchable_by_time() {
     set_back(&mut world, DAY);
     world.wait(10);
     world.audited(create_user("after"));
-    assert_eq!(world.state.audit_since(world.now).count(), 1);
+    assert_eq!(std::sync::Arc::new(world.state.clone()).audit_since(world.now).count(), 1);
 }

@@ -154,6 +154,6 @@ fn ranges_match_a_full_scan() {
         for earlier in [(Some(record.id), None), (None, Some(record.time))] {
             assert!(world.state.audit_before(earlier.0, earlier.1).eq(all[..n].iter().rev().cloned()), "{n}");
         }
-        assert!(world.state.audit_since(record.time).eq(all[n..].iter().cloned()), "{n}");
+        assert!(std::sync::Arc::new(world.state.clone()).audit_since(record.time).eq(all[n..].iter().cloned()), "{n}");
     }
 }

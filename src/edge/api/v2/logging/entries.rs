@@ -50,11 +50,11 @@ impl IntoResponse for StreamedLog {
         let tailnet = view.base_domain().to_owned();
         let empty = ConfigurationLog { version: FORMAT_VERSION, tailnet, logs: Vec::new() };
         let start = serde_json::to_vec(&empty).map(|json| json[..json.len() - END.len()].to_vec());
-        let (mut next, mut is_first) = (view.audit_since(filter.start).next(), true);
+        let (end, mut is_first) = (filter.end, true);
+        let mut records = view.clone().audit_since(filter.start).take_while(move |record| record.time < end).peekable();
         let chunks = from_fn(move || {
-            let first = next.take().filter(|record| record.time < filter.end)?;
-            let rest = view.audit_after(first.id).take_while(|record| record.time < filter.end);
-            let (mut records, mut chunk) = (once(first).chain(rest), Vec::new());
+            records.peek()?;
+            let mut chunk = Vec::new();
             for record in records.by_ref().take(CHUNK) {
                 LogEvent::append(&view, &record, &mut chunk, |event, chunk| {
                     if filter.matches(&event) {
@@ -64,7 +64,6 @@ impl IntoResponse for StreamedLog {
                     }
                 });
             }
-            next = records.next();
             // No comma precedes the first entry.
             if is_first && !chunk.is_empty() {
                 chunk.remove(0);
