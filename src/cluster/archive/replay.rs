@@ -87,7 +87,7 @@ impl Replay<Contents> {
     pub fn into_backup(self, location: PathBuf) -> Result<Backup, BackupError> {
         let (Position { index, time }, rows) = (self.position, Vec::from_iter(self.records.0));
         let manifest = archive::Manifest { index, time: time.to_string(), ..self.base.manifest };
-        let contents = file::contents(&manifest, archive::totals(&rows), self.base.contents.size);
+        let contents = file::contents(&manifest, archive::totals(&manifest, &rows), self.base.contents.size);
         let mut loader = Loader::default();
         loader.extend(rows);
         Backup::load(location, Decoded { manifest, contents }, loader)

@@ -97,7 +97,7 @@ impl Totals {
 pub fn write(out: impl Write, manifest: &Manifest, state: &State) -> io::Result<()> {
     let mut out = BufWriter::with_capacity(BUFFER, zstd::Encoder::new(out, COMPRESSION)?);
     frame(&mut out, &serde_json::to_vec(manifest)?)?;
-    let (mut hasher, mut bytes) = (RecordHasher::default(), Vec::<u8>::new());
+    let (mut hasher, mut bytes) = (RecordHasher::new(manifest.command_format), Vec::<u8>::new());
     for row in state.rows() {
         let value = row.value.unwrap_or_default();
         hasher.add(&row.key, &value);
@@ -124,7 +124,7 @@ pub fn read(input: impl Read, mut each: impl FnMut(Vec<u8>, Vec<u8>)) -> Result<
     if manifest.command_format > quorumscale_state::COMMAND_FORMAT {
         return Err(ArchiveError::NewerRelease(manifest.release));
     }
-    let mut hasher = RecordHasher::default();
+    let mut hasher = RecordHasher::new(manifest.command_format);
     while let Some(bytes) = next(&mut input)? {
         let row = wire::SnapshotRow::decode(bytes.as_slice()).map_err(|_| damaged("a record is malformed"))?;
         hasher.add(&row.key, &row.value);
@@ -144,8 +144,8 @@ pub fn read(input: impl Read, mut each: impl FnMut(Vec<u8>, Vec<u8>)) -> Result<
 }
 
 /// Counts and hashes records, which must be in key order.
-pub fn totals(rows: &[(Vec<u8>, Vec<u8>)]) -> Totals {
-    let mut hasher = RecordHasher::default();
+pub fn totals(manifest: &Manifest, rows: &[(Vec<u8>, Vec<u8>)]) -> Totals {
+    let mut hasher = RecordHasher::new(manifest.command_format);
     rows.iter().for_each(|(key, value)| hasher.add(key, value));
     Totals::of(hasher)
 }

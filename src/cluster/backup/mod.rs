@@ -58,7 +58,7 @@ pub struct Contents {
     /// When the backup was saved, by that replica's clock (RFC 3339).
     pub time: String,
     pub records: u64,
-    /// BLAKE2s-256 over all records, in hexadecimal.
+    /// The hash of all records, in hexadecimal.
     pub hash: String,
     pub kinds: Vec<Kind>,
     /// The size of the file in bytes.
@@ -71,7 +71,7 @@ pub struct Contents {
 pub struct Kind {
     pub name: String,
     pub records: u64,
-    /// BLAKE2s-256 over these records, in hexadecimal.
+    /// The hash of these records, in hexadecimal.
     pub hash: String,
 }
 

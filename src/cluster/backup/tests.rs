@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::Cluster;
+use crate::integrity::record_hasher::RecordHasher;
 use crate::tests::{settings, user};
 use quorumscale_state::ReplicaId;
 use quorumscale_util::sensitive::Sensitive;
@@ -51,7 +52,9 @@ async fn backup_is_private_and_lists_contents() {
     let path = dir.path().join("backup");
     let (cluster, contents) = save(&path, passphrase("correct horse"), 7).await;
     assert_eq!((contents.count("users"), contents.index), (7, cluster.view().index()));
-    assert_eq!(contents.hash, hex::encode(cluster.view().hash()));
+    let mut hasher = RecordHasher::new(cluster.view().command_format());
+    cluster.view().rows().for_each(|row| hasher.add(&row.key, &row.value.unwrap()));
+    assert_eq!(contents.hash, hex::encode(hasher.finish().all));
     assert_eq!(inspect(&path, &passphrase("correct horse")).unwrap(), contents);
     assert_eq!(std::fs::metadata(&path).unwrap().permissions().mode() & 0o777, 0o600);
     assert_eq!(std::fs::read_dir(dir.path()).unwrap().count(), 1, "no temporary file remains");

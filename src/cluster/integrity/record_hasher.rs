@@ -1,17 +1,16 @@
 //! Counts and hashes records in key order, in total and by kind, for backups and `cluster verify`.
 
-use blake2s_simd::many;
-use blake2s_simd::{Hash, State};
+use blake2s_simd::{Hash, State, blake2sp};
 use quorumscale_state::Row;
-use std::sync::mpsc::{self, SyncSender};
+use std::sync::mpsc::{self, Receiver, SyncSender};
 use std::thread::{self, JoinHandle};
 
 /// The size of a batch, which fits into the CPU's cache.
 const BATCH_BYTES: usize = 128 << 10;
 /// The number of batches that may wait for the thread.
 const BATCHES_AHEAD: usize = 4;
-/// The smallest number of hashes that `blake2s_simd` computes at once.
-const LANES: usize = 4;
+/// The first format whose records are hashed with BLAKE2sp, which is several times faster with SIMD.
+const PARALLEL_FORMAT: u32 = 13;
 
 /// Hashes on a separate thread while the caller encodes or decodes further records.
 pub struct RecordHasher {
@@ -20,7 +19,10 @@ pub struct RecordHasher {
     thread: JoinHandle<RecordHashes>,
 }
 
-/// The BLAKE2s-256 hashes of keys and values, each preceded by its length (8 bytes, big-endian).
+/// The hashes of keys and values, each preceded by its length (8 bytes, big-endian).
+///
+/// Each kind has a BLAKE2sp hash, and `all` is the BLAKE2s-256 hash of those. Before [`PARALLEL_FORMAT`], both are BLAKE2s-256
+/// hashes of the records.
 #[derive(Debug, PartialEq, Eq)]
 pub struct RecordHashes {
     pub all: Hash,
@@ -36,14 +38,14 @@ struct Batch {
     input: Vec<u8>,
 }
 
-impl Default for RecordHasher {
-    fn default() -> Self {
-        let (sender, batches) = mpsc::sync_channel::<Batch>(BATCHES_AHEAD);
-        Self { batch: Batch::default(), sender, thread: thread::spawn(move || hash(batches.into_iter())) }
-    }
-}
-
 impl RecordHasher {
+    /// Creates a hasher for records of this format.
+    pub fn new(command_format: u32) -> Self {
+        let (sender, batches) = mpsc::sync_channel::<Batch>(BATCHES_AHEAD);
+        let hash = if command_format < PARALLEL_FORMAT { hash_serially } else { hash_in_parallel };
+        Self { batch: Batch::default(), sender, thread: thread::spawn(move || hash(batches)) }
+    }
+
     pub fn add(&mut self, key: &[u8], value: &[u8]) {
         let (kind, length) = (Row::kind(key), 2 * size_of::<u64>() + key.len() + value.len());
         if kind != self.batch.kind || self.batch.input.len() + length > BATCH_BYTES {
@@ -72,33 +74,48 @@ impl RecordHasher {
     }
 }
 
-fn hash(batches: impl Iterator<Item = Batch>) -> RecordHashes {
-    let (mut all, mut kinds) = (State::new(), Vec::<(&'static str, u64, State)>::new());
-    // With SIMD, four hashes at once take less time than two in turn, so unused ones fill the other lanes.
-    let mut unused = vec![State::new(); if many::degree() >= LANES { LANES - 2 } else { 0 }];
-    for batch in batches {
-        if kinds.last().is_none_or(|(last, ..)| *last != batch.kind) {
-            kinds.push((batch.kind, 0, State::new()));
-        }
-        let Some((_, records, of_kind)) = kinds.last_mut() else { continue };
-        *records += batch.records;
-        let states = [&mut all, of_kind].into_iter().chain(unused.iter_mut());
-        many::update_many(states.map(|state| (state, batch.input.as_slice())));
-    }
-    let kinds = kinds.into_iter().map(|(name, records, state)| (name, records, state.finalize())).collect();
+fn hash_in_parallel(batches: Receiver<Batch>) -> RecordHashes {
+    let kinds =
+        hash_runs(batches, |kind: &mut blake2sp::State, input| _ = kind.update(input), blake2sp::State::finalize);
+    let all = kinds.iter().fold(&mut State::new(), |all, (.., hash)| all.update(hash.as_bytes())).finalize();
+    RecordHashes { all, kinds }
+}
+
+fn hash_serially(batches: Receiver<Batch>) -> RecordHashes {
+    let mut all = State::new();
+    let update = |kind: &mut State, input: &[u8]| {
+        all.update(input);
+        kind.update(input);
+    };
+    let kinds = hash_runs(batches, update, State::finalize);
     RecordHashes { all: all.finalize(), kinds }
+}
+
+fn hash_runs<S: Default>(
+    batches: Receiver<Batch>,
+    mut update: impl FnMut(&mut S, &[u8]),
+    finalize: fn(&S) -> Hash,
+) -> Vec<(&'static str, u64, Hash)> {
+    let (mut batches, mut runs) = (batches.into_iter().peekable(), Vec::new());
+    while let Some(kind) = batches.peek().map(|batch| batch.kind) {
+        let (mut records, mut state) = (0, S::default());
+        while let Some(batch) = batches.next_if(|batch| batch.kind == kind) {
+            records += batch.records;
+            update(&mut state, &batch.input);
+        }
+        runs.push((kind, records, finalize(&state)));
+    }
+    runs
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use blake2s_simd::blake2s;
 
-    fn direct_hash(records: &[(Vec<u8>, Vec<u8>)]) -> Hash {
-        let mut state = State::new();
-        for part in records.iter().flat_map(|(key, value)| [key, value]) {
-            state.update(&(part.len() as u64).to_be_bytes()).update(part);
-        }
-        state.finalize()
+    fn input(records: &[(Vec<u8>, Vec<u8>)]) -> Vec<u8> {
+        let parts = records.iter().flat_map(|(key, value)| [key, value]);
+        parts.flat_map(|part| [&(part.len() as u64).to_be_bytes(), part.as_slice()].concat()).collect()
     }
 
     #[test]
@@ -111,10 +128,19 @@ mod tests {
             vec![record(7, 110)],
         ];
         for count in 0..=runs.len() {
-            let (records, mut hasher) = (runs[..count].concat(), RecordHasher::default());
-            records.iter().for_each(|(key, value)| hasher.add(key, value));
-            let kinds = runs[..count].iter().map(|run| (Row::kind(&run[0].0), run.len() as u64, direct_hash(run)));
-            assert_eq!(hasher.finish(), RecordHashes { all: direct_hash(&records), kinds: kinds.collect() });
+            let records = runs[..count].concat();
+            let hashes = |format| {
+                let mut hasher = RecordHasher::new(format);
+                records.iter().for_each(|(key, value)| hasher.add(key, value));
+                hasher.finish()
+            };
+            let kinds = |hash: fn(&[u8]) -> Hash| -> Vec<_> {
+                runs[..count].iter().map(|run| (Row::kind(&run[0].0), run.len() as u64, hash(&input(run)))).collect()
+            };
+            assert_eq!(hashes(12), RecordHashes { all: blake2s(&input(&records)), kinds: kinds(blake2s) });
+            let kinds = kinds(blake2sp::blake2sp);
+            let joined: Vec<_> = kinds.iter().flat_map(|(.., hash)| *hash.as_array()).collect();
+            assert_eq!(hashes(13), RecordHashes { all: blake2s(&joined), kinds });
         }
     }
 }

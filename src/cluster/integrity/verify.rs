@@ -170,18 +170,19 @@ impl wire::DigestResponse {
 
 /// Returns the number and the hash of the records of each kind, and compares the disk with the memory.
 fn hash_and_check(state: &State, checker: &RecordChecker) -> (Vec<digest_response::Kind>, io::Result<RecordCheck>) {
+    let new_hasher = || RecordHasher::new(state.command_format());
     // Unless there was another write, the check reads the same records, so they are encoded only once.
     let mut shared: Option<RecordHasher> = None;
     let check = checker.audit_visiting(
         |_| true,
         |view, key, value| {
             if view.state_hash() == state.state_hash() {
-                shared.get_or_insert_default().add(key, value);
+                shared.get_or_insert_with(new_hasher).add(key, value);
             }
         },
     );
     let hasher = shared.filter(|_| check.is_ok()).unwrap_or_else(|| {
-        let mut hasher = RecordHasher::default();
+        let mut hasher = new_hasher();
         state.rows().for_each(|row| hasher.add(&row.key, &row.value.unwrap_or_default()));
         hasher
     });

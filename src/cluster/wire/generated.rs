@@ -680,7 +680,7 @@ pub mod digest_response {
         pub name: ::prost::alloc::string::String,
         #[prost(uint64, tag = "2")]
         pub records: u64,
-        /// The BLAKE2s-256 hash of the records in key order.
+        /// The hash of the records in key order.
         #[prost(bytes = "vec", tag = "3")]
         pub hash: ::prost::alloc::vec::Vec<u8>,
     }
