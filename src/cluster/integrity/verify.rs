@@ -207,7 +207,9 @@ fn summarize(index: u64, responses: BTreeMap<ReplicaId, DigestResult>) -> Verifi
                 replica.differs_on_disk = digest.differs_on_disk;
                 replica.problem = (!digest.disk_problem.is_empty())
                     .then(|| format!("its disk cannot be read: {}", digest.disk_problem));
-                hashes.insert(id, digest.kinds.into_iter().map(|kind| (kind.name, kind.hash)).collect());
+                // A kind occurs once for each tailnet.
+                let own = hashes.entry(id).or_default();
+                digest.kinds.into_iter().for_each(|kind| own.entry(kind.name).or_default().extend(kind.hash));
             }
             Ok(Some(digest_response::Result::MissedAt(applied))) => {
                 replica.problem =
@@ -252,7 +254,8 @@ mod tests {
     fn response(users: u8, on_disk: &[&str]) -> DigestResult {
         let kind = |name: &str, hash: u8| digest_response::Kind { name: name.into(), records: 2, hash: vec![hash; 32] };
         let digest = digest_response::Digest {
-            kinds: vec![kind("nodes", 1), kind("users", users)],
+            // The second pair belongs to a hosted tailnet.
+            kinds: vec![kind("nodes", 1), kind("users", users), kind("nodes", 2), kind("users", 3)],
             differs_on_disk: on_disk.iter().map(|kind| kind.to_string()).collect(),
             disk_problem: String::new(),
         };
