@@ -65,7 +65,7 @@ fn table(context: &mut Context<'_>, domains: &[FunnelDomain]) -> String {
     for FunnelDomain { domain, hosts, dns_problem, .. } in domains {
         dns_problem.iter().for_each(|problem| context.warn(&sanitize(problem)));
         for (position, host) in hosts.iter().enumerate() {
-            let status = Cell::good(host.problem.as_deref().unwrap_or("ready"), host.problem.is_none());
+            let status = Cell::good(host.problem.as_deref().unwrap_or("Funnel on"), host.problem.is_none());
             table.row(vec![
                 domain.as_str().into(),
                 host.name.as_str().into(),

@@ -29,8 +29,11 @@ pub(super) fn status(context: &Context<'_>, status: &FunnelStatus) -> String {
         paragraphs.push(HOW_TO_PUBLISH.into());
     }
     if status.published > 0 {
-        let label = if ready > 0 { "Published" } else { "Not public until an ingress is ready" };
-        paragraphs.push(format!("{label}: {}. For details, run: {program} funnel list", node_count(status.published)));
+        let label = if ready > 0 { "Funnel on" } else { "Not public until an ingress is ready" };
+        paragraphs.push(format!(
+            "{label}: {}. To test which are public, run: {program} funnel list",
+            node_count(status.published)
+        ));
     }
     paragraphs.join("\n\n")
 }

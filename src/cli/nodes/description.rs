@@ -72,7 +72,7 @@ fn client(machine: &Machine, now: Timestamp) -> Vec<Field> {
         field("OS", format!("{} {}", machine.os, machine.os_version)),
         field("Version", format!("{}{update}", machine.client_version)),
         flag("Tailscale SSH", machine.ssh),
-        field("Funnel", if machine.funnel { "public" } else { "" }),
+        field("Funnel", if machine.funnel { "on" } else { "" }),
         flag("Ephemeral", machine.ephemeral),
         field("Registered by", method),
         field("Created", relative_time::long(Some(&node.created_at), now)),

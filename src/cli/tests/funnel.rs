@@ -67,9 +67,9 @@ fn disable_asks_only_if_nodes_are_public() {
 }
 
 #[test]
-fn nodes_are_published_only_with_a_ready_ingress() {
+fn status_does_not_call_untested_nodes_public() {
     for (state, shown) in
-        [("ready", "Published: 2 nodes."), ("failed", "Not public until an ingress is ready: 2 nodes.")]
+        [("ready", "Funnel on: 2 nodes."), ("failed", "Not public until an ingress is ready: 2 nodes.")]
     {
         let mut response = status(state);
         response["published"] = json!(2);

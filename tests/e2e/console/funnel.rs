@@ -59,8 +59,8 @@ async fn admin_sets_up_funnel() {
 
     open_page(&browser, "#/machines").await;
     let badges = "return [...document.querySelectorAll('main .badge')].map((badge) => badge.textContent)
-        .filter((text) => ['Funnel', 'Ingress'].includes(text)).join()";
-    assert_eq!(browser.run(badges).await, "Ingress,Ingress,Ingress,Funnel");
+        .filter((text) => ['Funnel on', 'Ingress'].includes(text)).join()";
+    assert_eq!(browser.run(badges).await, "Ingress,Ingress,Ingress,Funnel on");
     capture(&browser, "funnel-machines").await;
     browser.press("funnel-ingress-1").await;
     shows("Managed by").await;

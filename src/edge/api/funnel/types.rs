@@ -13,7 +13,7 @@ pub struct FunnelStatus {
     pub enabled_by: Option<String>,
     /// The public addresses of the ready ingresses.
     pub addresses: Vec<String>,
-    /// The number of nodes that run a Funnel and are permitted to, including offline nodes.
+    /// The number of nodes that run a Funnel and are permitted to, whether or not they accept connections.
     pub published: usize,
     /// The requirements of the tailnet as a whole.
     pub checks: Vec<FunnelCheck>,

@@ -72,9 +72,7 @@ async fn show(
     ReadState(view): ReadState,
 ) -> Result<Json<MachineDetails>, OperationError> {
     let node = view.node(node_id(&node)?).ok_or_else(|| OperationError::not_found("node not found"))?;
-    let mut machine = render::machine(&inventory(&options, &view, &principal), node);
-    machine.funnel = machine.funnel && !crate::funnel::nodes::is_refusing(&options, &view, node).await;
-    Ok(Json(MachineDetails { machine }))
+    Ok(Json(MachineDetails { machine: render::machine(&inventory(&options, &view, &principal), node) }))
 }
 
 fn inventory<'v>(options: &Options, view: &'v View, principal: &Principal) -> Inventory<'v> {

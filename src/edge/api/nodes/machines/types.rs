@@ -21,7 +21,7 @@ pub struct Machine {
     /// Whether the key expires within seven days.
     pub expiring: bool,
     pub expiry_disabled: bool,
-    /// Whether the node publishes a service on the internet with Funnel.
+    /// Whether the node runs a Funnel that an ingress forwards to. `listFunnelNodes` tests whether it is public.
     pub funnel: bool,
     /// Whether a replica manages this node as its Funnel ingress.
     pub funnel_ingress: bool,

@@ -27,7 +27,7 @@ const PROPERTIES = {
   "exit-node": "Exit node",
   subnets: "Subnets",
   ssh: "SSH",
-  funnel: "Funnel",
+  funnel: "Funnel on",
   ephemeral: "Ephemeral",
   "update-available": "Update available",
   "security-update": "Needs a security update",
@@ -55,7 +55,9 @@ const FILTERS = [
     any: "Any property",
     keys: ["property"],
     choices: (summary) =>
-      fixed("property", PROPERTIES, summary?.properties).filter(({ label }) => label !== "Funnel" || !isHosted()),
+      fixed("property", PROPERTIES, summary?.properties).filter(
+        ({ label }) => label !== PROPERTIES.funnel || !isHosted(),
+      ),
   },
 ];
 

@@ -67,7 +67,7 @@ export function machineBadges(machine) {
     machine.expiring && badge(h("span", {}, "Expires ", relativeTime(machine.expiry)), "warn"),
     routeBadge(machine, "Exit node", isExit),
     routeBadge(machine, "Subnets", (route) => !isExit(route)),
-    machine.funnel && badge("Funnel", "info", { icon: "funnel", title: "Publishes a service on the internet" }),
+    machine.funnel && badge("Funnel on", "info", { icon: "funnel", title: "May be public on the internet" }),
     machine.funnelIngress && badge("Ingress", "", { title: "A replica forwards Funnel traffic through this machine" }),
     machine.ssh && badge("SSH", "", { title: "Runs the Tailscale SSH server" }),
     machine.ephemeral && badge("Ephemeral", "", { title: "Deleted automatically after it goes offline" }),
