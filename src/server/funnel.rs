@@ -64,7 +64,7 @@ pub fn probe(config: &Config) -> quorumscale_api::FunnelProbe {
     let prober = Arc::new(Prober::new(config));
     Arc::new(move |host, sites| {
         let prober = prober.clone();
-        Box::pin(async move { prober.is_refused(&host, &sites).await })
+        Box::pin(async move { prober.accepts(&host, sites).await })
     })
 }
 

@@ -51,7 +51,8 @@ pub(super) fn nodes(context: &Context<'_>, nodes: &[FunnelNode]) -> String {
             Cell::list(&node.owner),
             ports(&node.ports),
             match node.state {
-                FunnelNodeState::Public => Cell::colored("public", Color::Green),
+                FunnelNodeState::Public if node.verified => Cell::colored("public", Color::Green),
+                FunnelNodeState::Public => Cell::colored("unverified", Color::Yellow),
                 FunnelNodeState::Offline => Cell::colored("offline", Color::Yellow),
                 FunnelNodeState::Blocked => Cell::colored("blocked", Color::Red),
             },

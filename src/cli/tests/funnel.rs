@@ -67,6 +67,18 @@ fn disable_asks_only_if_nodes_are_public() {
 }
 
 #[test]
+fn only_a_verified_node_is_listed_as_public() {
+    for (verified, shown) in [(true, "public"), (false, "unverified")] {
+        let node = json!({
+            "id": "4", "name": "web", "dnsName": "web.example.com", "owner": [], "ports": [443], "state": "public",
+            "verified": verified,
+        });
+        let output = call("funnel list").at(&Fake::responding(200, json!({"nodes": [node], "total": 1}).to_string()));
+        assert!(output.out.trim_end().ends_with(shown), "{output:?}");
+    }
+}
+
+#[test]
 fn status_does_not_call_untested_nodes_public() {
     for (state, shown) in
         [("ready", "Funnel on: 2 nodes."), ("failed", "Not public until an ingress is ready: 2 nodes.")]

@@ -8,21 +8,36 @@ use quorumscale_policy::FunnelTarget;
 use quorumscale_state::NodeId;
 use std::collections::HashMap;
 use std::net::SocketAddr;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 use tokio::sync::Semaphore;
+use tokio::time::timeout;
 
-/// Includes the wait for a slot, because an admin is waiting for the result.
+/// Both timeouts are short, because an admin is waiting for the result.
 const TIMEOUT: Duration = Duration::from_secs(2);
+const SLOT_TIMEOUT: Duration = Duration::from_secs(1);
 const MAX_CONCURRENT: usize = 32;
 /// How long an acceptance is remembered, because the node's service may see the empty connection.
-const REMEMBER: Duration = Duration::from_secs(60);
+const REMEMBER_ACCEPTANCE: Duration = Duration::from_secs(60);
+/// How long a failure is remembered, so that unreachable nodes don't take the slots of every request.
+const REMEMBER_FAILURE: Duration = Duration::from_secs(5);
 const FORBIDDEN: u16 = 403;
 
 pub struct Prober {
     api: LocalApi,
     slots: Semaphore,
-    accepted: Mutex<HashMap<NodeId, (String, Instant)>>,
+    /// The time when the map was last cleared, which drops the entries of deleted nodes.
+    findings: Mutex<(Instant, HashMap<NodeId, LatestFinding>)>,
+}
+
+/// Locked while the node is probed, so that concurrent requests share one probe.
+type LatestFinding = Arc<tokio::sync::Mutex<Option<Finding>>>;
+
+struct Finding {
+    sites: Vec<(String, u16)>,
+    accepts: Option<bool>,
+    /// Requests that started before this time use the finding.
+    until: Instant,
 }
 
 impl Prober {
@@ -31,53 +46,60 @@ impl Prober {
     }
 
     fn through(api: LocalApi) -> Self {
-        Self { api, slots: Semaphore::new(MAX_CONCURRENT), accepted: Mutex::default() }
+        Self { api, slots: Semaphore::new(MAX_CONCURRENT), findings: Mutex::new((Instant::now(), HashMap::new())) }
     }
 
-    /// Returns true if the node refuses each of these names and ports, and false if it cannot be reached.
-    pub async fn is_refused(&self, host: &FunnelTarget, sites: &[(String, u16)]) -> bool {
-        if self.accepted().get(&host.node).is_some_and(|(name, time)| *name == host.name && time.elapsed() < REMEMBER) {
-            return false;
+    /// Returns whether the node accepts any of these names and ports, or `None` if it could not be tested.
+    pub async fn accepts(&self, host: &FunnelTarget, sites: Vec<(String, u16)>) -> Option<bool> {
+        let (started, latest) = (Instant::now(), self.latest(host.node));
+        let mut latest = latest.lock().await;
+        if let Some(finding) = latest.as_ref().filter(|finding| finding.sites == sites && started < finding.until) {
+            return finding.accepts;
         }
-        let probe = async {
-            let _slot = self.slots.acquire().await;
-            for (name, port) in sites {
-                match tunnel::request(&self.api, host.peer_api, SocketAddr::from(([0, 0, 0, 0], 0)), name, *port).await
-                {
-                    Err(TunnelError::Ingress(HttpError::Status(FORBIDDEN))) => {}
-                    Err(_) => return false,
-                    Ok(_) => {
-                        self.remember(host);
-                        return false;
-                    }
-                }
-            }
-            true
+        let (accepts, lifetime) = match timeout(SLOT_TIMEOUT, self.slots.acquire()).await {
+            Ok(_slot) => match timeout(TIMEOUT, self.probe(host.peer_api, &sites)).await {
+                Ok(Ok(true)) => (Some(true), REMEMBER_ACCEPTANCE),
+                // A refusal doesn't reach the service, and an admin who has fixed it looks again immediately.
+                Ok(Ok(false)) => (Some(false), Duration::ZERO),
+                Ok(Err(_)) | Err(_) => (None, REMEMBER_FAILURE),
+            },
+            Err(_) => (None, Duration::ZERO),
         };
-        tokio::time::timeout(TIMEOUT, probe).await.unwrap_or(false)
+        *latest = Some(Finding { sites, accepts, until: Instant::now() + lifetime });
+        accepts
     }
 
-    fn remember(&self, host: &FunnelTarget) {
-        let mut accepted = self.accepted();
-        accepted.retain(|_, (_, time)| time.elapsed() < REMEMBER);
-        accepted.insert(host.node, (host.name.clone(), Instant::now()));
+    async fn probe(&self, peer_api: SocketAddr, sites: &[(String, u16)]) -> Result<bool, TunnelError> {
+        for (name, port) in sites {
+            match tunnel::request(&self.api, peer_api, SocketAddr::from(([0, 0, 0, 0], 0)), name, *port).await {
+                Err(TunnelError::Ingress(HttpError::Status(FORBIDDEN))) => {}
+                result => return result.map(|_| true),
+            }
+        }
+        Ok(false)
     }
 
-    fn accepted(&self) -> MutexGuard<'_, HashMap<NodeId, (String, Instant)>> {
-        self.accepted.lock().unwrap_or_else(PoisonError::into_inner)
+    fn latest(&self, node: NodeId) -> LatestFinding {
+        let mut findings = self.findings.lock().unwrap_or_else(PoisonError::into_inner);
+        if findings.0.elapsed() > REMEMBER_ACCEPTANCE {
+            *findings = (Instant::now(), HashMap::new());
+        }
+        findings.1.entry(node).or_default().clone()
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::cell::Cell;
     use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
     use tokio::net::UnixListener;
 
     /// Acts as `tailscaled` and as a node that serves one name and port.
-    async fn serve(listener: &UnixListener, site: &str) {
+    async fn serve(listener: &UnixListener, site: &str, connections: &Cell<usize>) {
         loop {
             let (reader, mut writer) = listener.accept().await.unwrap().0.into_split();
+            connections.set(connections.get() + 1);
             let (mut lines, mut status) = (BufReader::new(reader).lines(), 101);
             while let Ok(Some(line)) = lines.next_line().await {
                 if line.strip_prefix("Tailscale-Ingress-Target: ").is_some_and(|target| target != site) {
@@ -90,19 +112,35 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn renamed_node_is_refused_until_it_serves_the_new_name() {
+    async fn result_follows_the_served_name_and_is_shared() {
         let dir = tempfile::tempdir().unwrap();
         let socket = dir.path().join("sock");
-        let (listener, prober) = (UnixListener::bind(&socket).unwrap(), Prober::through(LocalApi::new(&socket)));
-        for (name, served, expected) in
-            [("web", "web:8443", false), ("blog", "web:8443", true), ("blog", "blog:443", false)]
-        {
+        let prober = Prober::through(LocalApi::new(&socket));
+        let accepts = async |name: &str, port: u16| {
             let host = FunnelTarget { node: NodeId(1), name: name.into(), peer_api: "100.64.0.1:1".parse().unwrap() };
-            let sites = [443, 8443].map(|port| (name.to_owned(), port));
+            prober.accepts(&host, [443, port].map(|port| (name.to_owned(), port)).to_vec()).await
+        };
+        assert_eq!(accepts("old", 8443).await, None, "tailscaled is not running");
+
+        let listener = UnixListener::bind(&socket).unwrap();
+        for (name, port, served, expected, is_probed) in [
+            ("old", 8443, "old:443", None, false),
+            ("web", 8443, "web:8443", Some(true), true),
+            ("web", 8443, "web:8443", Some(true), false),
+            ("web", 10000, "web:8443", Some(false), true),
+            ("blog", 8443, "web:8443", Some(false), true),
+            ("blog", 8443, "blog:443", Some(true), true),
+        ] {
+            let connections = Cell::new(0);
             tokio::select! {
-                is_refused = prober.is_refused(&host, &sites) => assert_eq!(is_refused, expected, "{name} {served}"),
-                () = serve(&listener, served) => {}
+                biased;
+                results = futures::future::join_all((0..20).map(|_| accepts(name, port))) => {
+                    assert_eq!(results, [expected; 20], "{name} {served}");
+                }
+                () = serve(&listener, served, &connections) => {}
             }
+            let count = connections.get();
+            assert!((count > 0) == is_probed && count < 20, "{name} {served}: {count} connections");
         }
     }
 }

@@ -39,8 +39,8 @@ pub struct Options {
     pub funnel_probe: Option<FunnelProbe>,
 }
 
-/// Returns true if a node refuses public connections for each of the names and ports.
-pub type FunnelProbe = Arc<dyn Fn(FunnelTarget, Vec<(String, u16)>) -> BoxFuture<'static, bool> + Send + Sync>;
+/// Returns whether a node accepts public connections for any of the names and ports, or `None` if that is unknown.
+pub type FunnelProbe = Arc<dyn Fn(FunnelTarget, Vec<(String, u16)>) -> BoxFuture<'static, Option<bool>> + Send + Sync>;
 
 impl Options {
     /// Returns the current value of a setting.

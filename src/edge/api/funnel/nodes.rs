@@ -10,7 +10,7 @@ use crate::rest::request::ReadState;
 use axum::extract::State;
 use quorumscale_admin::error::OperationError;
 use quorumscale_admin::formats;
-use quorumscale_policy::{FunnelTarget, PolicyView};
+use quorumscale_policy::PolicyView;
 use quorumscale_state::{IngressHealth, Node, NodeId, Owner, ReplicaId, State as View, funnel_domains};
 use schemars::JsonSchema;
 use serde::Deserialize;
@@ -38,46 +38,47 @@ pub(crate) async fn list(
     let policy = options.policies.in_force(&view);
     let mut all: Vec<_> = view.funnel_nodes().collect();
     all.sort_unstable_by(|a, b| a.given_name.cmp(&b.given_name));
-    let shown = &all[page.within(all.len())];
-    let mut probes = Vec::new();
-    for node in shown {
-        probes.push(is_refusing(&options, &view, node));
+    let mut nodes = Vec::new();
+    for node in &all[page.within(all.len())] {
+        nodes.push(describe(&options, &view, &policy, node));
     }
-    let refusals = futures::future::join_all(probes).await;
-    let nodes = shown.iter().zip(refusals).map(|(node, refuses)| describe(&view, &policy, node, refuses)).collect();
-    Ok(Json(FunnelNodeList { nodes, total: all.len() }))
+    Ok(Json(FunnelNodeList { nodes: futures::future::join_all(nodes).await, total: all.len() }))
 }
 
-/// Returns true if a node refuses every connection that this replica's ingress would forward, as it does after a rename.
-pub(crate) async fn is_refusing(options: &Options, view: &View, node: &Node) -> bool {
-    let sites = public_sites(view, &options.policies.in_force(view), node);
-    match (&options.funnel_probe, sites) {
-        (Some(probe), Some((host, sites))) if view.is_online(node.id) => probe(host, sites).await,
-        _ => false,
+/// Tests a node through this replica's ingress. Returns true if it accepted a connection, and false if that is unknown.
+async fn verify(options: &Options, view: &View, policy: &PolicyView, node: &Node) -> Result<bool, Blocked> {
+    policy.check_funnel(view, node)?;
+    let ports = policy.funnel_ports(view, node);
+    let port = *ports.first().ok_or(Blocked::NoPort)?;
+    if !has_forwarding_ingress(view, &ports) {
+        return Err(Blocked::NoIngress);
+    }
+    if !view.is_online(node.id) {
+        return Ok(false);
+    }
+    let host = policy.funnel_target(view, &view.domain_name(node).unwrap_or_default(), port)?;
+    let Some(probe) = &options.funnel_probe else { return Ok(false) };
+    let sites = public_sites(view, node, &host.name, &ports);
+    match probe(host, sites).await {
+        Some(true) => Ok(true),
+        Some(false) => Err(Blocked::Refusing),
+        None => Ok(false),
     }
 }
 
 /// Returns the names and ports that are forwarded to a node, including those of its custom domains.
-fn public_sites(view: &View, policy: &PolicyView, node: &Node) -> Option<(FunnelTarget, Vec<(String, u16)>)> {
-    let ports = policy.funnel_ports(view, node);
-    let host = policy.funnel_target(view, &view.domain_name(node)?, *ports.first()?).ok()?;
-    let mut names = vec![host.name.clone()];
+fn public_sites(view: &View, node: &Node, own_name: &str, ports: &[u16]) -> Vec<(String, u16)> {
+    let mut names = vec![own_name];
     for (domain, hosts) in funnel_domains::all(view) {
         if hosts.iter().any(|other| other.node == node.id && other.was_chosen_with(&node.owner)) {
-            names.push(domain.clone());
+            names.push(domain.as_str());
         }
     }
-    let sites = ports.iter().flat_map(|port| names.iter().map(move |name| (name.clone(), *port))).collect();
-    Some((host, sites))
+    ports.iter().flat_map(|port| names.iter().map(move |name| ((*name).to_owned(), *port))).collect()
 }
 
-fn describe(view: &View, policy: &PolicyView, node: &Node, refuses: bool) -> FunnelNode {
-    let ports = forwarded_ports(view, policy, node);
-    let reason = match &ports {
-        Ok(_) if refuses => Some(Blocked::Refusing.to_string()),
-        Ok(ports) => (!has_forwarding_ingress(view, ports)).then(|| Blocked::NoIngress.to_string()),
-        Err(blocked) => Some(blocked.to_string()),
-    };
+async fn describe(options: &Options, view: &View, policy: &PolicyView, node: &Node) -> FunnelNode {
+    let result = verify(options, view, policy, node).await;
     FunnelNode {
         id: node.id.to_string(),
         name: node.given_name.clone(),
@@ -86,13 +87,14 @@ fn describe(view: &View, policy: &PolicyView, node: &Node, refuses: bool) -> Fun
             Owner::User(user) => view.user(*user).map(|user| user.name.clone()).into_iter().collect(),
             Owner::Tags(tags) => tags.iter().map(|tag| tag.as_str().to_owned()).collect(),
         },
-        state: match &reason {
-            Some(_) => FunnelNodeState::Blocked,
-            None if view.is_online(node.id) => FunnelNodeState::Public,
-            None => FunnelNodeState::Offline,
+        state: match &result {
+            Err(_) => FunnelNodeState::Blocked,
+            Ok(_) if view.is_online(node.id) => FunnelNodeState::Public,
+            Ok(_) => FunnelNodeState::Offline,
         },
-        reason: reason.as_deref().map(sentence),
-        ports: ports.unwrap_or_default(),
+        verified: matches!(result, Ok(true)),
+        reason: result.err().map(|blocked| sentence(&blocked.to_string())),
+        ports: if policy.check_funnel(view, node).is_ok() { policy.funnel_ports(view, node) } else { Vec::new() },
     }
 }
 
@@ -127,10 +129,4 @@ fn is_forwarding(view: &View, replica: ReplicaId) -> bool {
         IngressHealth::Healthy | IngressHealth::NoAddress | IngressHealth::Problem(_)
     );
     is_running && view.ingress_node(replica).is_some_and(|node| view.is_online(node.id) && !view.is_locked_out(node.id))
-}
-
-fn forwarded_ports(view: &View, policy: &PolicyView, node: &Node) -> Result<Vec<u16>, Blocked> {
-    policy.check_funnel(view, node)?;
-    let ports = policy.funnel_ports(view, node);
-    if ports.is_empty() { Err(Blocked::NoPort) } else { Ok(ports) }
 }

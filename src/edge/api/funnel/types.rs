@@ -105,6 +105,10 @@ pub struct FunnelNode {
     /// The ports that are forwarded to the node. Clients do not report which of them they serve.
     pub ports: Vec<u16>,
     pub state: FunnelNodeState,
+    /// Whether the node accepted a test connection in the last minute. False for a `public` node that the responding
+    /// replica could not reach in time.
+    #[serde(default)]
+    pub verified: bool,
     /// The reason that the node is `blocked`.
     pub reason: Option<String>,
 }

@@ -33,13 +33,14 @@ async fn status(world: &World) -> Value {
 /// Adds an online node that has the tag `tag:NAME` and runs a Funnel.
 async fn publish(world: &World, name: &str) {
     let node = world.join(name, Owner::Tags([format!("tag:{name}").parse().unwrap()].into())).await;
+    let json = json!({"IngressEnabled": true, "Services": [{"Proto": "peerapi4", "Port": 4004}]}).to_string();
     let update = NodeUpdate {
         node,
         node_key: world.cluster.view().node(node).unwrap().node_key,
         cap_ver: CapVer::MIN,
         disco_key: None,
         endpoints: None,
-        hostinfo: Some(Hostinfo { json: json!({"IngressEnabled": true}).to_string(), ..hostinfo(name) }),
+        hostinfo: Some(Hostinfo { json, ..hostinfo(name) }),
     };
     let session = SessionId { node, replica: ReplicaId(1), incarnation: 7, number: node.0 };
     world.cluster.write(Command::Report(vec![ClientReport::Open { session, update }])).await.unwrap();
@@ -113,7 +114,7 @@ async fn lists_distinguish_public_and_blocked_nodes() {
 
     let web = json!({
         "id": "2", "name": "web", "dnsName": "web.example.com", "owner": ["tag:web"], "ports": [443, 8443, 10000],
-        "state": "public", "reason": null,
+        "state": "public", "verified": false, "reason": null,
     });
     assert_eq!(get("/funnel/nodes?offset=1").await, json!({"nodes": [web], "total": 2}));
     let db = get("/funnel/nodes?limit=1").await["nodes"][0].take();
@@ -122,6 +123,15 @@ async fn lists_distinguish_public_and_blocked_nodes() {
     let machines = get("/machines?property=funnel").await;
     assert!(machines["total"] == 1 && machines["machines"][0]["id"] == "2", "{machines}");
     assert_eq!(get("/node/1/details").await["machine"]["funnelIngress"], true);
+
+    for (accepts, state) in [(Some(true), "public"), (None, "public"), (Some(false), "blocked")] {
+        let probe: quorumscale_api::FunnelProbe = Arc::new(move |_, _| Box::pin(std::future::ready(accepts)));
+        let api = router(Options { funnel_probe: Some(probe), ..world.options.clone() });
+        let world = World { api, ..world.clone() };
+        let web = world.ok("GET", "/funnel/nodes?offset=1", Value::Null).await["nodes"][0].take();
+        assert!(web["state"] == state && web["verified"] == (accepts == Some(true)), "{web}");
+        assert_eq!(world.ok("GET", "/node/2/details", Value::Null).await["machine"]["funnel"], true);
+    }
 
     // An ingress that is not ready still forwards the connections that reach its open ports.
     let (ready, problem) = (ingress_report(1, 7), Some("cannot listen on port 10000".to_owned()));

@@ -898,6 +898,7 @@ export interface components {
       ports: number[];
       reason: string | null;
       state: components["schemas"]["FunnelNodeState"];
+      verified: boolean;
     };
     FunnelNodeList: {
       nodes: components["schemas"]["FunnelNode"][];

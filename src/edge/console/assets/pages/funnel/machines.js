@@ -11,6 +11,12 @@ import { cell, table } from "../../ui/table.js";
 /** @type {Record<FunnelNode["state"], [string, import("../../ui/types").Kind]>} */
 const STATES = { public: ["Public", "good"], offline: ["Offline", ""], blocked: ["Blocked", "warn"] };
 
+/** @param {FunnelNode} node */
+function status({ state, verified }) {
+  if (state !== "public" || verified) return badge(...STATES[state]);
+  return badge("Unverified", "warn", { title: "May be public, but this replica could not reach it in time" });
+}
+
 /**
  * @param {FunnelNode[]} nodes
  * @param {import("../../types").Children} pager
@@ -21,7 +27,7 @@ export function publicMachines(nodes, pager) {
     copyValue(node.dnsName),
     badges(node.owner.map((owner) => (owner.startsWith("tag:") ? tagBadge(owner) : owner))),
     h("span", { class: "nowrap" }, node.ports.join(", ") || "none"),
-    cell(badge(...STATES[node.state]), node.reason && h("span", { class: "funnel-reason" }, node.reason)),
+    cell(status(node), node.reason && h("span", { class: "funnel-reason" }, node.reason)),
   ]);
   const empty = emptyState({
     icon: "funnel",
