@@ -27,6 +27,7 @@ static CONNECTIONS: Workers = Workers::new("emails", 2, 256);
 /// Expects TLS from the first byte (RFC 8314), so waiting for a greeting there would time out.
 const TLS_PORT: u16 = 465;
 const NO_GREETING: &str = "timed out waiting for a greeting: if the port starts with TLS, set smtp.security to tls";
+const NO_TLS: &str = "the port does not start with TLS: set smtp.security to starttls, and use a port other than 465";
 const QUIT_TIMEOUT: Duration = Duration::from_secs(1);
 /// The enhanced status codes for a recipient's address that does not exist (RFC 3463 and RFC 7505).
 const BAD_RECIPIENT: [&str; 5] = ["5.1.1", "5.1.2", "5.1.3", "5.1.6", "5.1.10"];
@@ -138,7 +139,7 @@ impl Mailer {
                 Ok(stream) => Transport::new(stream),
                 // rustls reports a plaintext greeting in this way.
                 Err(error) if error.to_string().contains("InvalidContentType") => {
-                    return Err("the port does not start with TLS: set smtp.security to starttls".into());
+                    return Err(NO_TLS.into());
                 }
                 Err(error) => return Err(error.into()),
             },
