@@ -10,14 +10,16 @@ use futures::future::BoxFuture;
 use futures::{FutureExt, Stream, StreamExt};
 use hyper::body::{Frame, SizeHint};
 use quorumscale_admin::auth::Principal;
-use quorumscale_limits::RequestPermit;
 use quorumscale_limits::workers::on_behalf_of;
+use quorumscale_limits::{MinimumRate, RequestPermit};
 use quorumscale_util::boxed;
 use quorumscale_util::request_id::TraceId;
 use quorumscale_util::work::{Account, inherit, steps};
+use std::io;
 use std::pin::Pin;
 use std::sync::{Arc, LazyLock};
 use std::task::{Context, Poll, ready};
+use tokio::sync::mpsc;
 use tracing::Instrument;
 
 /// Counts a request toward its limits. Also an extension of the request.
@@ -71,49 +73,65 @@ pub(crate) async fn run(principal: &str, permits: Vec<RequestPermit>, mut reques
         tokio::time::sleep(options.cluster.charge_refusal(principal)).await;
         return response;
     }
-    hold_until_sent(response, permits)
+    if permits.is_empty() { response } else { hold_until_sent(response, permits) }
 }
 
 /// Keeps a request's permits until its response has been sent, if that is large and held in memory. Otherwise, a client
 /// could fill the memory with responses that it doesn't read.
-pub(crate) fn hold_until_sent<P: Send + Unpin + 'static>(response: Response, permits: P) -> Response {
-    if response.body().size_hint().exact().is_none_or(|size| size <= RESPONSE_PART as u64) {
+pub(crate) fn hold_until_sent<P: Send + 'static>(response: Response, permits: P) -> Response {
+    let Some(unsent) = response.body().size_hint().exact().filter(|size| *size > RESPONSE_PART as u64) else {
         return response;
-    }
-    response.map(|body| Body::new(HeldBody { body, unsent: Bytes::new(), _permits: permits }))
+    };
+    response.map(|body| {
+        let (sender, parts) = mpsc::channel(1);
+        // A blocked connection doesn't poll its body, so only another task can give up on a slow reader.
+        boxed::spawn(async move {
+            send_in_parts(body, &sender).await;
+            drop(permits);
+        });
+        Body::new(PartsBody { parts, unsent })
+    })
 }
 
-struct HeldBody<P> {
-    body: Body,
-    /// The rest of the last frame of `body`.
-    unsent: Bytes,
-    _permits: P,
-}
-
-impl<P: Unpin> HttpBody for HeldBody<P> {
-    type Data = Bytes;
-    type Error = axum::Error;
-
-    fn poll_frame(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
-        let this = self.get_mut();
-        if this.unsent.is_empty() {
-            match ready!(Pin::new(&mut this.body).poll_frame(cx)) {
-                Some(Ok(frame)) if frame.is_data() => this.unsent = frame.into_data().unwrap_or_default(),
-                other => return Poll::Ready(other),
+async fn send_in_parts(body: Body, reader: &mpsc::Sender<Bytes>) {
+    let (mut frames, mut rate) = (body.into_data_stream(), MinimumRate::default());
+    while let Some(Ok(frame)) = frames.next().await {
+        for part in frame.chunks(RESPONSE_PART) {
+            // A slice in the connection's buffer would keep the whole response in memory.
+            if !rate.send(reader, Bytes::copy_from_slice(part), part.len()).await {
+                return;
             }
         }
-        let size = this.unsent.len().min(RESPONSE_PART);
-        // A slice in the connection's buffer would keep the whole response in memory.
-        let part = Bytes::copy_from_slice(&this.unsent.split_to(size));
-        Poll::Ready(Some(Ok(Frame::data(part))))
+    }
+}
+
+/// A body of a known size, which fails if its parts end early.
+struct PartsBody {
+    parts: mpsc::Receiver<Bytes>,
+    unsent: u64,
+}
+
+impl HttpBody for PartsBody {
+    type Data = Bytes;
+    type Error = io::Error;
+
+    fn poll_frame(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<io::Result<Frame<Bytes>>>> {
+        let this = self.get_mut();
+        Poll::Ready(match ready!(this.parts.poll_recv(cx)) {
+            Some(part) => {
+                this.unsent = this.unsent.saturating_sub(part.len() as u64);
+                Some(Ok(Frame::data(part)))
+            }
+            None => (this.unsent > 0).then(|| Err(io::ErrorKind::TimedOut.into())),
+        })
     }
 
     fn is_end_stream(&self) -> bool {
-        self.unsent.is_empty() && self.body.is_end_stream()
+        self.unsent == 0
     }
 
     fn size_hint(&self) -> SizeHint {
-        SizeHint::with_exact(self.body.size_hint().lower() + self.unsent.len() as u64)
+        SizeHint::with_exact(self.unsent)
     }
 }
 
@@ -173,6 +191,18 @@ mod tests {
         let rest = axum::body::to_bytes(body, usize::MAX).await.unwrap();
         assert_eq!([&first[..], &rest[..]].concat(), text.as_bytes());
         assert_eq!(Arc::strong_count(&permits), 1);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn unread_response_returns_its_permits_and_fails() {
+        let permits = Arc::new(());
+        let response = Response::new(Body::from("large".repeat(RESPONSE_PART)));
+        let body = hold_until_sent(response, Arc::clone(&permits)).into_body();
+        for (seconds, holders) in [(59, 2), (2, 1)] {
+            tokio::time::sleep(std::time::Duration::from_secs(seconds)).await;
+            assert_eq!(Arc::strong_count(&permits), holders);
+        }
+        assert!(axum::body::to_bytes(body, usize::MAX).await.is_err());
     }
 
     #[tokio::test]

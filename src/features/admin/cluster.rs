@@ -7,6 +7,7 @@ use bytes::Bytes;
 use quorumscale_cluster::WriteContext;
 use quorumscale_cluster::invite::{InvitationRequest, IssuedInvitation};
 use quorumscale_cluster::{LastBackup, Rotation, Unavailable};
+use quorumscale_limits::MinimumRate;
 use quorumscale_limits::workers::Workers;
 use quorumscale_recorder::RecordingId;
 use quorumscale_state::people::under_notice;
@@ -15,7 +16,6 @@ use quorumscale_state::{AuditValues, Command, InvitationStep, ReplicaId, State a
 use quorumscale_util::boxed;
 use std::io;
 use std::sync::Arc;
-use std::time::Duration;
 use tokio::sync::mpsc;
 
 pub async fn add_member(
@@ -122,8 +122,6 @@ pub async fn take_backup(
 ) -> Result<mpsc::Receiver<io::Result<Bytes>>, OperationError> {
     /// Each has a thread and a compressor, and keeps an old state in memory.
     static BACKUPS: Workers = Workers::new("backups", 2, 16);
-    /// A reader that has stopped must not keep others from taking a backup.
-    const READ_TIMEOUT: Duration = Duration::from_secs(60);
     check_download(options, &view, "taking a backup")?;
     let slot = BACKUPS.enter().await?;
     let mut parts = options.cluster.backup(view).ok_or(Unavailable::NoQuorum)?;
@@ -134,8 +132,10 @@ pub async fn take_backup(
     }
     let (sender, receiver) = mpsc::channel(1);
     boxed::spawn(async move {
+        let mut rate = MinimumRate::default();
         while let Some(part) = parts.recv().await {
-            if sender.send_timeout(part, READ_TIMEOUT).await.is_err() {
+            let bytes = part.as_ref().map_or(0, Bytes::len);
+            if !rate.send(&sender, part, bytes).await {
                 drop((slot, parts));
                 return drop(sender.send(Err(io::ErrorKind::TimedOut.into())).await);
             }

@@ -39,6 +39,7 @@
 mod connection_limiter;
 mod failure_limiter;
 mod fair_queue;
+mod minimum_rate;
 mod open_files;
 mod pacer;
 mod request_limiter;
@@ -48,6 +49,7 @@ pub mod workers;
 pub use connection_limiter::{ConnectionLimiter, ConnectionPermit};
 pub use failure_limiter::FailureLimiter;
 pub use fair_queue::{FairQueue, QueueSlot};
+pub use minimum_rate::MinimumRate;
 pub use open_files::{accept_client, open_files_problem};
 pub use pacer::Pacer;
 pub use request_limiter::{OverLimit, RequestLimiter, RequestLimits, RequestPermit};
