@@ -121,7 +121,7 @@ pub async fn take_backup(
     stale: bool,
 ) -> Result<mpsc::Receiver<io::Result<Bytes>>, OperationError> {
     /// Each has a thread and a compressor, and keeps an old state in memory.
-    static BACKUPS: Workers = Workers::new("backups", 2, 16);
+    static BACKUPS: Workers = Workers::new("backups", 2, 16).one_per_principal();
     check_download(options, &view, "taking a backup")?;
     let slot = BACKUPS.enter().await?;
     let mut parts = options.cluster.backup(view).ok_or(Unavailable::NoQuorum)?;

@@ -26,6 +26,8 @@ pub struct Workers {
     /// The work, in the plural.
     name: &'static str,
     running: usize,
+    /// The number of slots that one principal of the default tailnet can use.
+    share: usize,
     /// The number of one requester's running and waiting requests, each of which holds its input in memory.
     admitted: usize,
     queues: OnceLock<[Queue; 2]>,
@@ -60,15 +62,21 @@ impl Queue {
 
 impl Workers {
     pub const fn new(name: &'static str, running: usize, admitted: usize) -> Self {
-        Self { name, running, admitted, queues: OnceLock::new() }
+        Self { name, running, share: running, admitted, queues: OnceLock::new() }
+    }
+
+    /// Gives each principal at most one slot, for work whose duration depends on the client.
+    #[must_use]
+    pub const fn one_per_principal(mut self) -> Self {
+        self.share = 1;
+        self
     }
 
     pub fn admit(&'static self) -> Result<Ticket, WorkError> {
         let queue = |slots, each| Queue { slots: FairQueue::new(slots, each), admitted: Mutex::default() };
         // One hosted tailnet never gets all slots.
-        let [own, hosted] = self
-            .queues
-            .get_or_init(|| [queue(self.running, self.running), queue(self.running.max(2), self.running / 2)]);
+        let [own, hosted] =
+            self.queues.get_or_init(|| [queue(self.running, self.share), queue(self.running.max(2), self.running / 2)]);
         let (queue, requester) = match Account::current().and_then(|account| account.tailnet()) {
             Some(tailnet) => (hosted, tailnet),
             None => (own, PRINCIPAL.try_with(|principal| *principal).unwrap_or_default()),
@@ -99,7 +107,8 @@ impl Workers {
 }
 
 impl Ticket {
-    async fn wait(mut self) -> Self {
+    /// Waits for a slot, which stays taken until the result is dropped.
+    pub async fn wait(mut self) -> Self {
         if self.slot.is_none() {
             self.slot = Some(self.queue.slots.wait(self.requester, || ()).await);
         }
@@ -157,6 +166,15 @@ mod tests {
         assert_eq!(Account::hosted(2).run(WORKERS.run(|| 7).boxed()).await, Ok(7));
         drop(running);
         assert!(poll!(&mut second).is_pending() && poll!(&mut other).is_ready());
+    }
+
+    #[tokio::test]
+    async fn principal_with_one_slot_leaves_the_other() {
+        static WORKERS: Workers = Workers::new("tests", 2, 3).one_per_principal();
+        let enter = |name: &'static str| Box::pin(on_behalf_of(&name, WORKERS.enter()));
+        let (_running, mut second) = (enter("ann").await, enter("ann"));
+        assert!(poll!(&mut second).is_pending());
+        assert!(enter("ben").now_or_never().is_some());
     }
 
     #[tokio::test]

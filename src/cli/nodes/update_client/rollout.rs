@@ -22,7 +22,7 @@ const CHECK_TIMEOUT: Duration = Duration::from_secs(10);
 const START_TIMEOUT: Duration = Duration::from_secs(20);
 /// The API runs four expensive requests of one caller at a time.
 const CONCURRENT_CHECKS: usize = 3;
-/// All admins of a hosted tailnet share 16 requests over the network, and more would wait in a queue and time out.
+/// A hosted tailnet runs 12 requests of one caller at a time, and more would wait in a queue and time out.
 const CONCURRENT_REQUESTS: usize = 12;
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// How long a client must be idle on its old version before its update counts as finished. On Windows, the installer

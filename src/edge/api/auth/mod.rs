@@ -113,8 +113,8 @@ pub(crate) async fn authorize(
     let path = parts.extensions.get::<MatchedPath>().cloned();
     let needed = path.as_ref().map(|path| permissions(&parts.method, path.as_str())).unwrap_or_default();
     let (route, requester) = (path.as_ref().map_or("", MatchedPath::as_str), principal.actor.to_string());
-    let permits =
-        authorizer.limiter.admit(&principal.actor, &parts.method, route, crate::scheduling::is_large(&body)).await?;
+    let (is_admin, is_large) = (principal.has(Permission::Administer), crate::scheduling::is_large(&body));
+    let permits = authorizer.limiter.admit(&principal.actor, is_admin, &parts.method, route, is_large).await?;
     let lease = Lease::new(authorizer.authenticator.cluster().clone(), principal.clone());
     // The request may have waited for its turn.
     if !lease.is_valid() {

@@ -22,7 +22,8 @@ pub const EXPENSIVE: RequestLimits = RequestLimits { per_minute: 600, concurrent
 /// as [`OPERATOR`].
 pub const BULKY: RequestLimits = RequestLimits { concurrent: 32, ..OPERATOR };
 
-/// All members of one hosted tailnet together, or all its other callers. Its admins can create any number of principals.
+/// All members of one hosted tailnet together, all its admins, or all its other callers. Its admins can create any
+/// number of principals.
 const HOSTED: RequestLimits = RequestLimits { per_minute: 12_000, concurrent: 16 };
 
 /// The requests with a large body, each of which is held in memory several times.
@@ -63,19 +64,36 @@ pub(super) struct PrincipalLimiter {
     operators: RequestLimiter,
     members: RequestLimiter,
     large: RequestLimiter,
-    tailnet: Option<(Arc<Account>, RequestLimiter)>,
+    tailnet: Option<TailnetLimiter>,
     /// The additional limits that operations declare.
     operations: HashMap<(String, Method), RequestLimiter>,
+}
+
+/// The limits that the principals of a hosted tailnet share.
+struct TailnetLimiter {
+    account: Arc<Account>,
+    large: RequestLimiter,
+    all: RequestLimiter,
 }
 
 impl PrincipalLimiter {
     pub fn new(account: Option<Arc<Account>>) -> Self {
         let limited = declared().iter().map(|(operation, limits)| (operation.clone(), RequestLimiter::new(*limits)));
+        let is_hosted = account.is_some();
+        // A principal can keep its slots by sending or reading slowly, so it never gets all of its tailnet's.
+        let limiter = |own: RequestLimits, shared: RequestLimits| {
+            let concurrent = if is_hosted { shared.concurrent * 3 / 4 } else { own.concurrent };
+            RequestLimiter::new(RequestLimits { concurrent, ..own })
+        };
         Self {
-            tailnet: account.map(|account| (account, RequestLimiter::new(HOSTED))),
-            large: RequestLimiter::new(LARGE),
-            operators: RequestLimiter::new(OPERATOR),
-            members: RequestLimiter::new(MEMBER),
+            tailnet: account.map(|account| TailnetLimiter {
+                account,
+                large: RequestLimiter::new(LARGE),
+                all: RequestLimiter::new(HOSTED),
+            }),
+            large: limiter(LARGE, LARGE),
+            operators: limiter(OPERATOR, HOSTED),
+            members: limiter(MEMBER, HOSTED),
             operations: limited.collect(),
         }
     }
@@ -84,26 +102,30 @@ impl PrincipalLimiter {
     pub async fn admit(
         &self,
         actor: &Actor,
+        is_admin: bool,
         method: &Method,
         path: &str,
         is_large: bool,
     ) -> Result<Vec<RequestPermit>, OperationError> {
         let is_member = matches!(actor, Actor::Member(_));
-        let shared = if is_member { &self.members } else { &self.operators };
+        let own = if is_member { &self.members } else { &self.operators };
         let operation = (path.to_owned(), crate::routing::declared_method(method));
         let (is_removal, mut permits) = (is_removal(&operation), Vec::new());
-        let (account, tailnet) = self.tailnet.as_ref().map(|(account, limiter)| (account, limiter)).unzip();
-        // The operation's own limit comes first, so that its queue doesn't hold up the principal's other requests.
+        let tailnet = self.tailnet.as_ref();
+        let account = tailnet.map(|tailnet| &tailnet.account);
+        // The narrower limits come first, so that a request in their queues holds up no other requests.
         let limiters = [
             (self.operations.get(&operation), false),
-            (is_large.then_some(&self.large), account.is_some()),
-            (Some(shared), false),
-            (tailnet, true),
+            (is_large.then_some(&self.large), false),
+            (Some(own), false),
+            (tailnet.filter(|_| is_large).map(|tailnet| &tailnet.large), true),
+            (tailnet.map(|tailnet| &tailnet.all), true),
         ];
         for (limiter, is_shared) in limiters {
             let Some(limiter) = limiter else { continue };
             let refuse = |limit| refusal(if is_shared { "this tailnet has" } else { "you have" }, limit);
-            let permit = limiter.admit(((!is_shared).then(|| actor.to_string()), is_member, is_removal)).await;
+            let caller = ((!is_shared).then(|| actor.to_string()), is_member, is_shared && is_admin, is_removal);
+            let permit = limiter.admit(caller).await;
             permits.push(permit.map_err(|limit| match account {
                 Some(account) => account.charging(|| refuse(limit)),
                 None => refuse(limit),
@@ -143,6 +165,21 @@ pub fn refusal(subject: &str, limit: OverLimit) -> OperationError {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use futures::FutureExt;
+
+    #[tokio::test]
+    async fn slow_callers_leave_slots_for_others_in_their_tailnet() {
+        for (is_large, slots) in [(false, HOSTED.concurrent), (true, LARGE.concurrent)] {
+            let limiter = PrincipalLimiter::new(Some(Account::hosted(1)));
+            let take_all = |name: &str, is_admin| -> Vec<_> {
+                let actor = Actor::Operator(name.into());
+                let admit = || limiter.admit(&actor, is_admin, &Method::GET, "/api/v1/user", is_large);
+                std::iter::from_fn(|| tokio::task::unconstrained(admit()).now_or_never()?.ok()).collect()
+            };
+            let held = [take_all("auditor", false), take_all("other", false), take_all("admin", true)];
+            assert_eq!(held.each_ref().map(Vec::len), [slots * 3 / 4, slots / 4, slots * 3 / 4]);
+        }
+    }
 
     #[tokio::test]
     async fn large_bodies_use_up_only_their_own_tailnets_budget() {

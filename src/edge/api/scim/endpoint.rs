@@ -72,17 +72,21 @@ async fn respond(endpoint: Arc<TailnetApi>, path: &str, request: Request) -> Res
     let token = SecretHash::of(&presented(request.headers()).ok_or_else(unauthorized)?);
     let call = Call { endpoint, token, from: peer_address(request.extensions()) };
     let (resources, method) = (call.resources().await?, request.method().clone());
-    let _slot = match crate::scheduling::is_large(request.body()) {
-        true => Some(LARGE_REQUESTS.enter().await.map_err(failed)?),
-        false => None,
-    };
     let query: Value = form_urlencoded::parse(request.uri().query().unwrap_or_default().as_bytes()).collect();
+    let ticket =
+        crate::scheduling::is_large(request.body()).then(|| LARGE_REQUESTS.admit()).transpose().map_err(failed)?;
+    // The body arrives before the request takes a slot, so that a slow sender delays only itself.
+    let bytes = read_up_to(MAX_BODY, request).await.map_err(failed)?;
+    let _slot = match ticket {
+        Some(ticket) => Some(ticket.wait().await),
+        None => None,
+    };
     let path = path.trim_matches('/');
     let (name, id) = path.split_once('/').map_or((path, None), |(name, id)| (name, Some(id)));
     let not_allowed = || Error::new(405, format!("{path:.100} does not support {method}"));
     let Some(kind) = Kind::ALL.into_iter().find(|kind| kind.endpoint() == name) else {
         if path == ".search" {
-            return call.search(Kind::ALL.into(), read(request).await?).await;
+            return call.search(Kind::ALL.into(), parse(&bytes)?).await;
         }
         let document =
             schema::discover(name, id).ok_or_else(|| Error::new(404, format!("{path:.100} does not exist")))?;
@@ -91,13 +95,13 @@ async fn respond(endpoint: Arc<TailnetApi>, path: &str, request: Request) -> Res
     let (status, id) = match (method.as_str(), id.map(String::from)) {
         ("GET", None) => return call.search(vec![kind], query).await,
         ("GET", Some(id)) => return Ok((200, select(resources.find(kind, &id)?.0, &query))),
-        ("POST", Some(id)) if id == ".search" => return call.search(vec![kind], read(request).await?).await,
+        ("POST", Some(id)) if id == ".search" => return call.search(vec![kind], parse(&bytes)?).await,
         ("POST", None) => {
-            let body = read(request).await?;
+            let body = parse(&bytes)?;
             (201, call.write(kind, Arc::new(move |all| all.put(kind, None, &body))).await?)
         }
         ("PUT" | "PATCH", Some(id)) => {
-            let (body, is_patch) = (read(request).await?, method == "PATCH");
+            let (body, is_patch) = (parse(&bytes)?, method == "PATCH");
             let update = move |all: &Resources| {
                 let (current, version) = all.find_for_write(kind, &id)?;
                 all.put(kind, Some(version), &if is_patch { patch(current, &body)? } else { body.clone() })
@@ -116,8 +120,7 @@ async fn respond(endpoint: Arc<TailnetApi>, path: &str, request: Request) -> Res
     Ok((status, select(resources.find(kind, &id)?.0, &query)))
 }
 
-async fn read(request: Request) -> Result<Value, Error> {
-    let bytes = read_up_to(MAX_BODY, request).await.map_err(failed)?;
+fn parse(bytes: &[u8]) -> Result<Value, Error> {
     let invalid = |error: String| Error::invalid("invalidSyntax", format!("the body is not valid JSON: {error}"));
     let text = quorumscale_util::text_file::decode(bytes).map_err(|error| invalid(error.to_string()))?;
     json_size::check(text.as_bytes(), MAX_VALUES).map_err(|error| Error::new(413, error.to_string()))?;
