@@ -143,6 +143,11 @@ pub enum Limit {
     Passkeys(usize),
     #[error("at most {0} groups can be provisioned")]
     DirectoryGroups(usize),
+    #[error(
+        "the names of provisioned groups are limited to {0} MiB, counted once for each member: provision only the \
+         groups that the policy uses"
+    )]
+    DirectoryMemberships(usize),
     #[error("at most {0} domains can use SCIM: disconnect one first")]
     Directories(usize),
     #[error("at most {0} users can be provisioned")]

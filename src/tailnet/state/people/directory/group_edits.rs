@@ -1,6 +1,6 @@
 //! Creates, updates and deletes provisioned groups.
 
-use super::{Revision, groups, stored, users};
+use super::{DirectoryGroup, Revision, groups, stored, users};
 use crate::apply::{Edited, Transaction};
 use crate::people::{access, find, update_groups};
 use crate::table::{DirectoryGroups, DirectoryUsers, Users};
@@ -8,6 +8,8 @@ use crate::{Done, Limit, Refused};
 use std::collections::BTreeSet;
 
 const MAX_GROUPS: usize = 2000;
+/// Each member's record has the names of all their groups, so this bounds what one edit rewrites.
+const MAX_MEMBERSHIPS_MIB: usize = 32;
 
 pub(super) fn put(
     txn: &mut Transaction,
@@ -23,12 +25,26 @@ pub(super) fn put(
         None if txn.tables.directory_groups.len() < MAX_GROUPS => members.clone(),
         None => return Err(Limit::DirectoryGroups(MAX_GROUPS).into()),
     };
+    check_growth(txn, old.as_deref(), &group)?;
     let names = old.iter().map(|old| old.policy_name()).chain([group.policy_name()]).collect();
     let is_changed = !affected.is_empty() || old.is_none_or(|old| old.attributes != group.attributes);
     let (id, name) = (group.id, group.policy_name());
     txn.put::<DirectoryGroups>(id, group);
     update_members(txn, domain, &affected, names);
     stored(id, &name, is_changed.then(|| format!("members: {}", members.len())))
+}
+
+/// Refuses a group that grows beyond the limit on all memberships. A directory above the limit can still shrink.
+fn check_growth(txn: &Transaction, old: Option<&DirectoryGroup>, new: &DirectoryGroup) -> Result<(), Refused> {
+    let size = |group: &DirectoryGroup| group.content.len() * group.policy_name().len();
+    if !txn.has_current_rules() || size(new) <= old.map_or(0, size) {
+        return Ok(());
+    }
+    let others = txn.tables.directory_groups.values().filter(|group| group.id != new.id);
+    if others.map(|group| &**group).chain([new]).map(size).sum::<usize>() > MAX_MEMBERSHIPS_MIB << 20 {
+        return Err(Limit::DirectoryMemberships(MAX_MEMBERSHIPS_MIB).into());
+    }
+    Ok(())
 }
 
 pub(super) fn delete(txn: &mut Transaction, domain: &str, id: u64) -> Result<Edited, Refused> {

@@ -83,11 +83,34 @@ fn audit_log_names_changes_and_omits_repeated_requests() {
 
 /// Creates a group, or replaces the one named `old`.
 fn put_group(world: &mut World, old: Option<&str>, name: &str, members: &[u64]) {
+    try_put_group(world, old, name, members).unwrap();
+}
+
+fn try_put_group(world: &mut World, old: Option<&str>, name: &str, members: &[u64]) -> Outcome {
     let old = directory::groups(&world.state, "example.com").find(|group| Some(group.name.as_str()) == old);
     let replaces = old.map(|group| (group.id, group.version));
     let revision = Revision { replaces, attributes: String::new(), name: name.into(), external_id: String::new() };
     let change = Box::new(Provision::PutGroup(revision, members.iter().copied().collect()));
-    edit(world, PeopleEdit::Directory(DirectoryEdit::Provision { token: SecretHash::of("token"), change })).unwrap();
+    edit(world, PeopleEdit::Directory(DirectoryEdit::Provision { token: SecretHash::of("token"), change }))
+}
+
+#[test]
+fn memberships_are_limited_after_the_upgrade() {
+    let [a, b] = ["a", "b"].map(|letter| letter.repeat(8192 - "group:@example.com".len()));
+    let members: Vec<u64> = (1000..).take(2049).collect();
+    for format in [PREVIOUS_FORMAT, COMMAND_FORMAT] {
+        let mut world = connect(World::with_format(settings(), format));
+        put_group(&mut world, None, &a, &members[1..]);
+        put_group(&mut world, None, &b, &members[1..]);
+        let growth = try_put_group(&mut world, Some(&b), &b, &members);
+        if format == COMMAND_FORMAT {
+            assert_refused(growth, "limited to 32 MiB");
+        } else {
+            growth.unwrap();
+        }
+        put_group(&mut world, Some(&a), &a, &members[2..]);
+        put_group(&mut world, Some(&b), &b, &members);
+    }
 }
 
 #[test]
