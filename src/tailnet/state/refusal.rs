@@ -261,7 +261,7 @@ pub enum UserConflict {
     #[error("user {user} is disabled: ask an admin to run \"quorumscale users enable --identifier {id}\"")]
     Disabled { user: String, id: UserId },
     #[error(
-        "{0} is suspended, because someone who may know its secret has left or was reset: ask an admin to run \
+        "{0} is suspended, because it may be available to someone unauthorized: ask an admin to run \
          \"quorumscale users adopt {0}\""
     )]
     SuspendedCredential(String),
@@ -270,7 +270,7 @@ pub enum UserConflict {
     #[error("user {0} may know this credential's secret, so it cannot give them their rights back: use another one")]
     OwnComeback(UserId),
     #[error(
-        "this credential cannot {0}, because someone who has left may know its secret: use another one, or ask an \
+        "this credential cannot {0}, because it may be available to someone unauthorized: use another one, or ask an \
          admin to adopt it (see \"quorumscale users orphans\")"
     )]
     UnderNotice(String),

@@ -3,7 +3,7 @@
 use super::*;
 use crate::lifecycle::{ACME, host, write};
 
-const REFUSAL: &str = "someone who has left may know its secret";
+const REFUSAL: &str = "someone unauthorized: use another one";
 const CAROL: UserId = UserId(3);
 
 /// Returns a world with the admins Alice and Bob, the member Carol, and a key from the admin socket.
