@@ -7,6 +7,7 @@ mod guessing;
 mod guest_limits;
 mod histories;
 mod identities;
+mod imports;
 mod invited;
 mod last_admin;
 mod leaving;

@@ -1,0 +1,241 @@
+//! Tests that importing a tailnet gives back no access that was taken away since the export.
+
+use super::unknown_creators::{
+    NOTICE, deadlines, disable, host_from_socket, hosted_key_works, new_key, set_access, store_rows, with_admin_bob,
+};
+use super::*;
+use crate::lifecycle::{ACME, acme, host, write};
+use quorumscale_state::tailnets::{PackedTailnet, TailnetEdit};
+
+fn replace_with(world: &mut World, content: PackedTailnet) {
+    let import = TailnetEdit::Import { content, sealed_key: String::new(), name: None, replace: true };
+    write(world, TailnetId::DEFAULT, Command::Tailnet(import)).unwrap();
+}
+
+#[test]
+fn older_export_keeps_the_notice_of_the_sockets_secrets() {
+    let mut world = with_admin_bob(COMMAND_FORMAT);
+    host_from_socket(&mut world);
+    let content = PackedTailnet::of(acme(&world));
+    write(&mut world, TailnetId::DEFAULT, disable(BOB, true)).unwrap();
+    let before = deadlines(acme(&world));
+    replace_with(&mut world, content);
+    assert_eq!((before.len(), deadlines(acme(&world))), (2, before));
+    assert!(acme(&world).console_session("root").is_none());
+}
+
+#[test]
+fn older_export_brings_back_no_secret_from_the_socket_without_notice() {
+    let endings: [fn(&mut World); 4] = [
+        |_| {},
+        |world| _ = write(world, ACME, Command::DeleteApiKey { id: ApiKeyId(1) }).unwrap(),
+        |world| {
+            let (credential, prefix, hash) = ("api-key:1".into(), "new".into(), SecretHash::of("new"));
+            let adoption = suspension::Adoption { credential, prefix, hash };
+            write(world, ACME, Command::People(PeopleEdit::Adopt(adoption))).unwrap();
+        },
+        |world| {
+            let purge = quorumscale_state::trash::TrashEdit::Empty;
+            let delete = TailnetEdit::Delete { id: ACME, by: String::new() };
+            for command in [Command::Tailnet(delete), Command::Trash(purge)] {
+                write(world, TailnetId::DEFAULT, command).unwrap();
+            }
+        },
+    ];
+    for (number, end) in endings.into_iter().enumerate() {
+        for has_left in [false, true] {
+            let mut world = with_admin_bob(COMMAND_FORMAT);
+            host_from_socket(&mut world);
+            let content = PackedTailnet::of(acme(&world));
+            write(&mut world, TailnetId::DEFAULT, disable(BOB, has_left)).unwrap();
+            end(&mut world);
+            replace_with(&mut world, content);
+            assert_eq!(hosted_key_works(&world), [0, 3].contains(&number), "ending {number}");
+            store_rows(&mut world);
+            advance(&mut world, NOTICE + HOUR);
+            assert_eq!(hosted_key_works(&world), !has_left && [0, 3].contains(&number), "ending {number}, {has_left}");
+        }
+    }
+}
+
+fn adopt_hosted(credential: &str) -> Command {
+    let (credential, prefix, hash) = (credential.into(), "new".into(), SecretHash::of("new"));
+    Command::People(PeopleEdit::Adopt(suspension::Adoption { credential, prefix, hash }))
+}
+
+#[test]
+fn older_export_suspends_what_was_revoked_since_until_it_is_adopted() {
+    let endings = [
+        ("api-key:1", Command::ExpireApiKey { id: ApiKeyId(1) }),
+        ("api-key:1", Command::DeleteApiKey { id: ApiKeyId(1) }),
+        ("auth-key:1", Command::ExpirePreAuthKey { id: AuthKeyId(1) }),
+        ("auth-key:1", Command::RevokePreAuthKey { id: AuthKeyId(1) }),
+        ("oauth-client:k", Command::DeleteOauthClient { id: "k".into() }),
+        ("oauth-client:k", adopt_hosted("oauth-client:k")),
+        ("scim-token:a.test", adopt_hosted("scim-token:a.test")),
+    ];
+    let suspended = |world: &World| -> Vec<String> {
+        let all = suspension::orphans(acme(world)).into_iter().map(|it| it.asset.id);
+        all.filter(|id| suspension::is_suspended(acme(world), id)).map(|id| id.to_string()).collect()
+    };
+    for (credential, ending) in endings {
+        let mut world = World::new();
+        host_from_socket(&mut world);
+        let Ok(Done::User(carol)) = write(&mut world, ACME, create_user("carol")) else { panic!("not a user") };
+        let (hash, (scopes, tags, note)) = (SecretHash::of("secret"), Default::default());
+        write(&mut world, ACME, Command::CreateOauthClient { id: "k".into(), hash, scopes, tags, note }).unwrap();
+        let auth_key = Command::CreatePreAuthKey {
+            prefix: "join".into(),
+            hash,
+            owner: Owner::User(carol.id),
+            reusable: true,
+            ephemeral: false,
+            expiration: None,
+            note: Default::default(),
+            preapproved: false,
+        };
+        write(&mut world, ACME, auth_key).unwrap();
+        let content = PackedTailnet::of(acme(&world));
+        write(&mut world, ACME, ending).unwrap();
+        write(&mut world, ACME, Command::EndConsoleSession { id: "root".into() }).unwrap();
+        // The second import replaces a state that has the old secret again.
+        for _ in 0..2 {
+            replace_with(&mut world, content.clone());
+            assert_eq!(suspended(&world), [credential]);
+            assert_eq!(hosted_key_works(&world), credential != "api-key:1");
+            assert!(acme(&world).console_session("root").is_none());
+        }
+        write(&mut world, ACME, adopt_hosted(credential)).unwrap();
+        assert!(suspended(&world).is_empty(), "{credential}");
+    }
+}
+
+#[test]
+fn older_export_keeps_even_the_last_admin_disabled() {
+    for is_deleted in [false, true] {
+        let mut world = World::new();
+        host(&mut world);
+        let Ok(Done::User(carol)) = write(&mut world, ACME, create_user("carol")) else { panic!("not a user") };
+        write(&mut world, ACME, set_access(carol.id, Role::Admin)).unwrap();
+        let content = PackedTailnet::of(acme(&world));
+        write(&mut world, ACME, disable(carol.id, true)).unwrap();
+        if is_deleted {
+            write(&mut world, ACME, Command::DeleteUser { id: carol.id }).unwrap();
+        }
+        replace_with(&mut world, content);
+        assert_eq!(admission::of(acme(&world), carol.id), Err(admission::Exclusion::Admin));
+        write(&mut world, ACME, disable(carol.id, false)).unwrap();
+        assert_eq!(admission::of(acme(&world), carol.id), Ok(Role::Admin));
+    }
+}
+
+#[test]
+fn older_export_gives_no_user_their_former_access() {
+    use quorumscale_state::people::accounts::{AccountEdit, MethodChange};
+    let set_password = |text: &str| vec![MethodChange::SetPassword(text.into())];
+    let account = |edit: AccountEdit| Command::People(PeopleEdit::Account(edit.into()));
+    for expected in [
+        "carol: auditor instead of admin",
+        "carol: keeps the newer sign-in methods",
+        "carol: not in group:oncall",
+        "carol: disabled; not in group:oncall; needs an invitation to sign in",
+    ] {
+        let mut world = World::new();
+        host(&mut world);
+        let (id, name, (secret, email)) = ("carol".to_owned(), "carol".to_owned(), Default::default());
+        let invites = vec![NewInvite { id, secret, name, email, role: None, resets: false, is_guest: false }];
+        let invitation = InviteEdit::Create { inviter: None, invites };
+        write(&mut world, ACME, Command::People(PeopleEdit::Invite(invitation))).unwrap();
+        let user = acme(&world).user_by_name("carol").unwrap().id;
+        let session = ConsoleSession {
+            id: "carol".into(),
+            hash: SecretHash::of("secret"),
+            kind: ConsoleSessionKind::Member(user),
+            role: Role::Auditor,
+            owner: "carol".into(),
+            created: world.now,
+            expires: world.now + Duration::from_secs(HOUR),
+            issuer: None,
+        };
+        let create = AccountEdit::Create { invite: "carol".into(), methods: set_password("old"), session };
+        let grant =
+            AccessEdit::Grant { user, group: "group:oncall".into(), duration: Duration::from_secs(YEAR), by: None };
+        for command in [account(create), set_access(user, Role::Admin), Command::People(PeopleEdit::Access(grant))] {
+            write(&mut world, ACME, command).unwrap();
+        }
+        let (exported, content) = (acme(&world).clone(), PackedTailnet::of(acme(&world)));
+        let change = if expected.contains("auditor") {
+            set_access(user, Role::Auditor)
+        } else if expected.contains("newer") {
+            account(AccountEdit::Change { user, changes: set_password("new"), session: String::new() })
+        } else if expected.contains("disabled") {
+            Command::DeleteUser { id: user }
+        } else {
+            Command::People(PeopleEdit::Access(AccessEdit::Close {
+                id: person(&exported, user).requests[0].id,
+                by: None,
+            }))
+        };
+        write(&mut world, ACME, change).unwrap();
+        let latest = accounts::get(acme(&world), user).cloned();
+        for _ in 0..2 {
+            replace_with(&mut world, content.clone());
+            assert_eq!(revocations::held_back(&exported, acme(&world)), [expected]);
+            assert_eq!(accounts::get(acme(&world), user), latest.as_ref(), "{expected}");
+        }
+        if expected.contains("newer") {
+            // Another copy has a later password, although the replaced tailnet has the last write.
+            let mut away = World::new();
+            host(&mut away);
+            replace_with(&mut away, PackedTailnet::of(acme(&world)));
+            away.wait(HOUR);
+            let change = AccountEdit::Change { user, changes: set_password("newest"), session: String::new() };
+            write(&mut away, ACME, account(change)).unwrap();
+            world.wait(2 * HOUR);
+            write(&mut world, ACME, create_user("dan")).unwrap();
+            replace_with(&mut world, PackedTailnet::of(acme(&away)));
+            assert_eq!(accounts::get(acme(&world), user).unwrap().password.as_deref(), Some("newest"));
+        }
+    }
+}
+
+#[test]
+fn newer_export_keeps_the_credentials_that_the_replaced_tailnet_never_had() {
+    let (mut home, mut away) = (World::new(), World::new());
+    host(&mut home);
+    host(&mut away);
+    away.wait(HOUR);
+    write(&mut away, ACME, new_key("hosted")).unwrap();
+    replace_with(&mut home, PackedTailnet::of(acme(&away)));
+    assert!(hosted_key_works(&home));
+}
+
+#[test]
+fn import_does_not_confuse_the_users_that_two_copies_have_added() {
+    let (mut home, mut away) = (World::new(), World::new());
+    host(&mut home);
+    host(&mut away);
+    for name in ["dan", "erin"] {
+        write(&mut away, ACME, create_user(name)).unwrap();
+    }
+    home.wait(HOUR);
+    // Frank gets Dan's ID, and no one gets Erin's.
+    write(&mut home, ACME, create_user("frank")).unwrap();
+    replace_with(&mut home, PackedTailnet::of(acme(&away)));
+    assert_eq!(revocations::held_back(acme(&away), acme(&home)), ["dan: disabled"]);
+}
+
+#[test]
+fn operators_credential_needs_adoption_in_another_cluster() {
+    let (mut old, mut young) = (with_admin_bob(COMMAND_FORMAT), World::new());
+    let own = Credential::ApiKey(api_key(&mut old, None, "bob"), Role::Admin);
+    host(&mut old);
+    write(&mut old, ACME, Envelope { caller: Caller::operator(Some(own)), ..new_key("hosted").into() }).unwrap();
+    let (content, sealed_key) = (PackedTailnet::of(acme(&old)), String::new());
+    let import = TailnetEdit::Import { content, sealed_key, name: None, replace: false };
+    write(&mut young, TailnetId::DEFAULT, Command::Tailnet(import)).unwrap();
+    store_rows(&mut young);
+    assert!(hosted_key_works(&young) && deadlines(acme(&young)).len() == 1);
+    advance(&mut young, NOTICE + HOUR);
+    assert!(!hosted_key_works(&young));
+}
