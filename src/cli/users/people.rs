@@ -91,7 +91,7 @@ pub(super) enum Command {
     },
     /// Disable a user, and revoke or transfer everything that they own or created
     Offboard(offboard::Offboard),
-    /// List the credentials that are suspended because someone who may know their secrets has left
+    /// List the credentials that are or will be suspended, with the reason for each
     Orphans,
     /// Replace a credential's secret and take it over, so that it no longer depends on its creator
     Adopt {

@@ -34,7 +34,7 @@ async function lockAlert() {
 async function orphanAlert() {
   const { orphans } = await get("/orphans");
   const link = h("a", { href: "#/keys" }, "Adopt or delete");
-  return orphans.length > 0 && callout("warn", `Former admins have left ${count(orphans.length, "credential")}`, link);
+  return orphans.length > 0 && callout("warn", `An admin must review ${count(orphans.length, "credential")}`, link);
 }
 
 async function funnelAlert() {
