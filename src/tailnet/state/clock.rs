@@ -214,6 +214,9 @@ fn rewind_nodes(txn: &mut Transaction, rewind: &Rewind) -> u64 {
             let expiry = rewind.expiry(issued, expiry);
             (node.expiry, node.expired) = (Some(expiry), node.expired && expiry <= rewind.to);
         }
+        if let Some(limit) = &mut node.notice_expiry {
+            limit.normal = limit.normal.map(|expiry| rewind.expiry(expiry - lifetime, expiry));
+        }
         if !rewind.jumps.is_empty() {
             (node.created, node.last_seen) = (rewind.past(node.created), node.last_seen.map(|time| rewind.past(time)));
         }

@@ -287,6 +287,7 @@ fn import() -> Import {
             never_approved: false,
             expiry_set_by_admin: false,
             expiry_switch: None,
+            notice_expiry: None,
             rejected: false,
             rejected_routes: Default::default(),
             wireguard: None,

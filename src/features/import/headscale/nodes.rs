@@ -105,6 +105,7 @@ impl Reader<'_> {
             never_approved: false,
             expiry_set_by_admin: false,
             expiry_switch: None,
+            notice_expiry: None,
             rejected: false,
             rejected_routes: Default::default(),
             wireguard: None,

@@ -144,7 +144,7 @@ pub(crate) fn run_with_effects(
     let restriction = under_notice::restriction(txn, command);
     let edited = run(txn, time, command)?;
     if let Some(restriction) = &restriction {
-        restriction.limit_login(txn, command)?;
+        restriction.limit_nodes(txn, command)?;
     }
     let done = match command.form() {
         Form::Bare => {

@@ -130,6 +130,7 @@ pub(crate) fn create(
         never_approved,
         expiry_set_by_admin: false,
         expiry_switch: None,
+        notice_expiry: None,
         rejected: false,
         rejected_routes: Default::default(),
         given_name: txn.choose_name(&names::sanitize(&machine.hostinfo.hostname), &options.owner),
@@ -197,7 +198,7 @@ pub(crate) fn renew(
         node.node_key = machine.node_key;
         node.cap_ver = machine.cap_ver;
         node.owner = options.owner;
-        node.expiry = expiry;
+        (node.expiry, node.notice_expiry) = (expiry, None);
         node.expired = false;
         node.register_method = options.method;
         node.auth_key = options.auth_key;
@@ -249,7 +250,9 @@ pub(crate) fn refresh(
     let now = txn.now();
     txn.edit_node(id, |node| {
         let is_earlier = |time: &Time| *time > now && node.expiry.is_none_or(|expiry| *time < expiry);
-        node.expiry = requested_expiry.filter(is_earlier).or(node.expiry);
+        if let Some(expiry) = requested_expiry.filter(is_earlier) {
+            (node.expiry, node.notice_expiry) = (Some(expiry), None);
+        }
         node.cap_ver = machine.cap_ver;
         node.idle_since = node.idle_since.map(|since| since.max(first_poll_due));
     })?;

@@ -83,7 +83,7 @@ pub(crate) fn set_expiry(txn: &mut Transaction, id: NodeId, expiry: Expiry) -> O
         Expiry::At(time) => Some(time.max(now)),
     };
     txn.edit_node(id, |node| {
-        node.expiry = expiry;
+        (node.expiry, node.notice_expiry) = (expiry, None);
         node.expired = expiry.is_some_and(|expiry| expiry <= now);
     })?;
     Ok(Done::Node(id))
@@ -151,7 +151,7 @@ pub(crate) fn set_tags(txn: &mut Transaction, id: NodeId, tags: &BTreeSet<Tag>, 
     txn.edit_node(id, |node| {
         // As in Headscale, an expiry that an admin set on a tagged node survives a change of tags.
         if matches!(node.owner, Owner::User(_)) && !node.is_expired(now) {
-            node.expiry = None;
+            (node.expiry, node.notice_expiry) = (None, None);
             node.expiry_set_by_admin = false;
             node.expired = false;
         }
@@ -273,12 +273,17 @@ pub(crate) fn set_owner(txn: &mut Transaction, id: NodeId, user: UserId) -> Outc
             NodeConflict::SameMachine { user: name.into(), id: other.id, node: other.given_name.to_string() }.into()
         );
     }
-    let expiry = node.expiry.or_else(|| first_expiry(txn, &node));
+    let first = first_expiry(txn, &node);
     login::retry::end(txn, id);
     if !is_same_person {
         posture::clear(txn, id);
     }
-    txn.edit_node(id, |node| (node.owner, node.expiry) = (owner, expiry))?;
+    txn.edit_node(id, |node| {
+        (node.owner, node.expiry) = (owner, node.expiry.or(first));
+        if let Some(limit) = &mut node.notice_expiry {
+            limit.normal = limit.normal.or(first);
+        }
+    })?;
     Ok(Done::Node(id))
 }
 

@@ -18,6 +18,7 @@ pub(crate) mod ssh_forwarding;
 pub(crate) mod warnings;
 pub(crate) mod wireguard;
 
+use crate::people::notice_expiry::NoticeExpiry;
 use crate::view::{members, sides};
 use crate::{AuthKeyId, NodeId, Owner, SessionId, State, Time, UserId, Wireguard};
 use ipnet::IpNet;
@@ -107,6 +108,9 @@ pub struct Node {
     /// Whether an admin turned key expiry off or on, if `expiry` does not show it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expiry_switch: Option<ExpirySwitch>,
+    /// Set while `expiry` is the deadline of a credential under notice. Any other change to `expiry` clears it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub notice_expiry: Option<Box<NoticeExpiry>>,
     /// Whether an admin rejected the node. Set only while `awaits_approval` is, which denies the access.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub rejected: bool,

@@ -116,7 +116,7 @@ impl State {
         clones.into_iter().chain(stayed).collect()
     }
 
-    pub(super) fn names<'a>(&self, nodes: impl Iterator<Item = &'a NodeId>, count: usize) -> Option<String> {
+    pub(crate) fn names<'a>(&self, nodes: impl Iterator<Item = &'a NodeId>, count: usize) -> Option<String> {
         let names: Vec<_> = nodes.filter_map(|id| Some(self.node(*id)?.given_name.as_str())).take(NAMED).collect();
         match count - names.len() {
             _ if names.is_empty() => None,

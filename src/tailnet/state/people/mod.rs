@@ -12,6 +12,7 @@
 //! | Does it work if its creator is not recorded? | `unknown_creators` |
 //! | Does it work after the user whom it names has left? | `named_users` |
 //! | What may it do until its deadline? | [`under_notice`] |
+//! | Do the nodes that it added outlast that deadline? | [`notice_expiry`] |
 //! | What ends when it is revoked? | [`chain`] |
 //! | Does an import bring it back? | [`revocations`] |
 
@@ -34,6 +35,7 @@ pub mod local_user;
 pub mod moving;
 pub(crate) mod named_users;
 pub(crate) mod notice;
+pub mod notice_expiry;
 pub mod offboarding;
 pub mod operators;
 pub mod provider_id;
@@ -300,6 +302,7 @@ pub(crate) fn after_issuance(txn: &mut Transaction, command: Option<&Command>) -
         provider_change::reconcile(txn, command)?;
         named_users::reconcile(txn);
         notice::schedule(txn);
+        notice_expiry::lift(txn)?;
         mail_server::reconcile(txn);
     }
     Ok(())

@@ -6,7 +6,7 @@
 use super::assets::{self, Asset, AssetId};
 use super::issuance::{self, Issuance};
 use super::notice::{self, Doubt, Notice};
-use super::{chain, departures, mail_server, suspension, unknown_creators};
+use super::{chain, departures, mail_server, notice_expiry, suspension, unknown_creators};
 use crate::apply::Transaction;
 use crate::credential::console;
 use crate::table::Issuances;
@@ -310,6 +310,7 @@ fn edit_where(root: &mut Transaction, matches: &dyn Fn(&Issuance) -> bool, chang
             }
             notice::schedule(txn);
             notice::unschedule(txn);
+            notice_expiry::lift(txn)?;
             end_blocked(txn)
         });
     }

@@ -7,7 +7,7 @@
 
 use super::assets::{self, Asset, AssetId, edit};
 use super::issuance::{self, Issuance};
-use super::{admission, directory, named_users, operators};
+use super::{admission, directory, named_users, notice_expiry, operators};
 use crate::apply::{Edited, Transaction};
 use crate::credential::console;
 use crate::table::{ApiKeys, Directories, FederatedIdentities, Handover, OauthClients, PreAuthKeys, Users, Webhooks};
@@ -222,7 +222,9 @@ impl Adoption {
         if let AssetId::AuthKey(key) = &id {
             crate::login::revoked::disregard(txn, *key);
         }
-        Ok(Edited::audited(Done::Nothing, "credential.adopt", &self.credential, ""))
+        let kept = notice_expiry::lift(txn)?;
+        let detail = txn.names(kept.iter(), kept.len()).map(|names| format!("restored the key expiry of {names}"));
+        Ok(Edited::audited(Done::Nothing, "credential.adopt", &self.credential, detail.unwrap_or_default()))
     }
 }
 

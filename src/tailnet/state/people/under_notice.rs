@@ -1,7 +1,7 @@
 //! Keeps a credential that works only until a deadline from giving access that lasts longer.
 //!
-//! The credentials that it creates or adopts inherit its deadline, and the nodes that it adds expire then. Other ways
-//! to give access have no deadline, so they are refused.
+//! The credentials that it creates or adopts inherit its deadline, and the nodes that it adds expire then, unless
+//! the notice ends first. Other ways to give access have no deadline, so they are refused.
 
 use super::access::AccessEdit;
 use super::accounts::AccountEdit;
@@ -9,22 +9,25 @@ use super::assets::AssetId;
 use super::directory::{self, DirectoryEdit, DirectoryUser};
 use super::invites::InviteEdit;
 use super::issuance::{self, Issuance};
+use super::notice_expiry::{Grant, NoticeExpiry};
 use super::{PeopleEdit, Person, person, suspension, unknown_creators};
 use crate::apply::Transaction;
 use crate::apps::AppEdit;
 use crate::sharing::ShareEdit;
-use crate::table::{DirectoryUsers, Nodes, People, PostureAttributeTable, Services, Users};
+use crate::table::{ConsoleSessions, DirectoryUsers, Nodes, People, PostureAttributeTable, Services, Table, Users};
 use crate::tailnets::TailnetEdit;
 use crate::trash::TrashEdit;
 use crate::{
-    Caller, Command, DnsEdit, Expiry, FunnelEdit, HostDecision, InvitationStep, LockEdit, Node, NodeId, Owner, Refused,
-    Role, ServiceEdit, State, Time, UserConflict, UserId,
+    Caller, Command, DnsEdit, Expiry, FunnelEdit, HostDecision, InvitationStep, LockEdit, Node, NodeId, Owner,
+    PreAuthKey, Refused, Role, ServiceEdit, State, Time, UserConflict, UserId,
 };
+use std::collections::BTreeSet;
 
 /// The notice of the credential that a command was written with.
 pub(crate) struct Restriction {
     deadline: Time,
     issuance: Issuance,
+    grant: Grant,
 }
 
 /// Returns when a credential stops working, if it is under notice.
@@ -37,16 +40,29 @@ fn deadline(state: &State, issuance: &Issuance) -> Option<Time> {
 
 /// Returns the restriction on a command's credential. Call this before the command, which can delete the credential.
 pub(crate) fn restriction(txn: &Transaction, command: &Command) -> Option<Restriction> {
+    let mut auth_key = None;
     let issuance = match (command, people_edit(command)) {
         (Command::RegisterWithKey { prefix, .. }, _) => {
-            issuance::of(txn, &AssetId::AuthKey(txn.pre_auth_key_by_prefix(prefix)?.id))?.clone()
+            let key = txn.pre_auth_key_by_prefix(prefix)?;
+            auth_key = Some(&**key);
+            issuance::of(txn, &AssetId::AuthKey(key.id))?.clone()
         }
         (_, Some(PeopleEdit::Directory(DirectoryEdit::Provision { token, .. }))) => {
             issuance::of(txn, &AssetId::ScimToken(directory::authenticate(txn, *token)?.into()))?.clone()
         }
         _ => Issuance::by_caller(txn).0,
     };
-    Some(Restriction { deadline: deadline(txn, &issuance)?, issuance })
+    let deadline = deadline(txn, &issuance)?;
+    Some(Restriction { deadline, grant: grant(&issuance, auth_key, deadline), issuance })
+}
+
+/// Returns the auth key, if any, and the API key or client that acts through the command or that created the auth key.
+fn grant(issuance: &Issuance, auth_key: Option<&PreAuthKey>, deadline: Time) -> Grant {
+    // A reusable key from before the notice can have leaked separately, so adopting its creator is not enough.
+    let is_separate = auth_key.is_some_and(|key| key.reusable && key.created + suspension::HANDOVER <= deadline);
+    let session = hex::encode([ConsoleSessions::NUMBER]);
+    let issuer = issuance.issuers.iter().rfind(|row| !row.starts_with(&session)).filter(|_| !is_separate);
+    auth_key.map(|key| AssetId::AuthKey(key.id).row()).into_iter().chain(issuer.cloned()).collect()
 }
 
 fn people_edit(command: &Command) -> Option<&PeopleEdit> {
@@ -65,15 +81,18 @@ fn refusal(action: &str) -> Refused {
 }
 
 impl Restriction {
+    /// Ties the access that a command has given to nodes to this notice.
+    pub(crate) fn limit_nodes(&self, txn: &mut Transaction, command: &Command) -> Result<(), Refused> {
+        if is_login(command) { self.limit_login(txn) } else { self.limit_edits(txn) }
+    }
+
     /// Makes the access that a login has given expire at the deadline. A node keeps the access that it already had.
-    pub(crate) fn limit_login(&self, txn: &mut Transaction, command: &Command) -> Result<(), Refused> {
-        if !is_login(command) {
-            return Ok(());
-        }
+    fn limit_login(&self, txn: &mut Transaction) -> Result<(), Refused> {
         let ids: Vec<NodeId> = txn.written_keys::<Nodes>().collect();
         for id in ids {
             let Some(new) = txn.node(id).cloned() else { continue };
-            let end = match txn.record_before::<Nodes>(&id).filter(|old| !is_newly_admitted(old, &new)) {
+            let old = txn.record_before::<Nodes>(&id);
+            let end = match old.as_ref().filter(|old| !is_newly_admitted(old, &new)) {
                 Some(old) => old.expiry.map(|expiry| expiry.max(self.deadline)),
                 // Its user could renew it with their own login, and it would keep its approval.
                 None if txn.requires_approval() && !new.awaits_approval && self.belongs_to_leaver(txn, &new) => {
@@ -83,6 +102,29 @@ impl Restriction {
             };
             if let Some(end) = end.filter(|end| !expires_by(&new, *end)) {
                 crate::node::apply::set_expiry(txn, id, Expiry::At(end))?;
+                // A tagged node keeps the routes and attributes that other credentials under notice gave it.
+                let kept = old.filter(|old| !old.expired && is_temporary(old, end));
+                let earlier = kept.and_then(|old| old.notice_expiry.clone());
+                let mut unconfirmed = earlier.map(|limit| limit.unconfirmed).unwrap_or_default();
+                unconfirmed.insert(self.grant.clone());
+                let limit = NoticeExpiry { normal: new.expiry, unconfirmed };
+                txn.edit_node(id, |node| node.notice_expiry = Some(Box::new(limit)))?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Keeps the adoption of another credential from making permanent what this one has given to a temporary node.
+    fn limit_edits(&self, txn: &mut Transaction) -> Result<(), Refused> {
+        let has_gained = |id: &NodeId| {
+            txn.record_before::<Nodes>(id).zip(txn.node(*id)).is_some_and(|(old, new)| has_more_access(&old, new))
+        };
+        let ids: BTreeSet<NodeId> =
+            txn.written_keys::<Nodes>().filter(has_gained).chain(txn.written_keys::<PostureAttributeTable>()).collect();
+        for id in ids {
+            if let Some(mut limit) = txn.node(id).and_then(|node| node.notice_expiry.clone()) {
+                limit.unconfirmed.insert(self.grant.clone());
+                txn.edit_node(id, |node| node.notice_expiry = Some(limit))?;
             }
         }
         Ok(())
@@ -322,14 +364,17 @@ fn is_newly_admitted(old: &Node, new: &Node) -> bool {
     old.machine_key != new.machine_key || old.owner != new.owner || old.awaits_approval && !new.awaits_approval
 }
 
+fn has_more_access(old: &Node, new: &Node) -> bool {
+    is_newly_admitted(old, new)
+        || !new.approved_routes.is_subset(&old.approved_routes)
+        || !old.rejected_routes.is_subset(&new.rejected_routes)
+}
+
 /// Returns true if a node has gained access that lasts beyond the deadline.
 fn node_gains_access(txn: &Transaction, id: NodeId, deadline: Time) -> bool {
     let Some(new) = txn.node(id).filter(|node| !is_temporary(node, deadline)) else { return false };
     txn.record_before::<Nodes>(&id).is_none_or(|old| {
-        is_newly_admitted(&old, new)
-            || !new.approved_routes.is_subset(&old.approved_routes)
-            || !old.rejected_routes.is_subset(&new.rejected_routes)
-            || old.expiry.is_some_and(|expiry| !expires_by(new, expiry.max(deadline)))
+        has_more_access(&old, new) || old.expiry.is_some_and(|expiry| !expires_by(new, expiry.max(deadline)))
     })
 }
 

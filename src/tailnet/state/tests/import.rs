@@ -33,6 +33,7 @@ fn node(id: u64) -> Node {
         never_approved: false,
         expiry_set_by_admin: false,
         expiry_switch: None,
+        notice_expiry: None,
         rejected: false,
         rejected_routes: Default::default(),
         wireguard: None,

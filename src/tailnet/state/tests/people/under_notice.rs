@@ -186,6 +186,49 @@ fn nodes_that_join_during_the_notice_expire_with_it() {
 }
 
 #[test]
+fn end_of_the_notice_restores_only_the_expiries_that_it_shortened() {
+    let adoptions = |ids: &[&str]| -> Vec<Command> {
+        let adoption = |id: &&str| {
+            let (credential, prefix) = ((*id).to_owned(), format!("new-{id}"));
+            Command::People(PeopleEdit::Adopt(suspension::Adoption { credential, prefix, hash: SecretHash::of("new") }))
+        };
+        ids.iter().map(adoption).collect()
+    };
+    // The nodes joined with the old key, with the new one, as Carol's, and with the old key before they got a route.
+    for (commands, restored) in [
+        (adoptions(&["auth-key:1"]), [true, false, false, false]),
+        (adoptions(&["auth-key:2"]), [false, true, false, false]),
+        (adoptions(&["api-key:1"]), [false, true, true, false]),
+        (adoptions(&["api-key:1", "auth-key:1"]), [true; 4]),
+        (vec![disable(BOB, false)], [true; 4]),
+        (vec![Command::DeleteApiKey { id: ApiKeyId(1) }], [false; 4]),
+    ] {
+        let (mut world, key) = with_socket_key();
+        let auth_key = |prefix| crate::access::key(prefix, Owner::Tags(tags(&["tag:db"])), false, None);
+        world.run_as(through(Some(key)), auth_key("old")).unwrap();
+        world.ok(disable(BOB, true));
+        let deadline = Some(world.state.clock() + suspension::HANDOVER);
+        advance(&mut world, HOUR);
+        world.run_as(through(Some(key)), auth_key("new")).unwrap();
+        world.run_as(through(Some(key)), crate::access::key("own", Owner::User(CAROL), false, None)).unwrap();
+        let requested = Some(world.now + Duration::from_secs(YEAR));
+        let logins = [("old", 1), ("new", 2), ("own", 3), ("old", 4), ("old", 5)];
+        let [added @ .., chosen] =
+            logins.map(|(prefix, n)| world.register(prefix, Registration { expiry: requested, ..registration(n) }));
+        world.run_as(through(Some(key)), route(added[3])).unwrap();
+        world.ok(Command::SetNodeExpiry { id: chosen, expiry: Expiry::At(deadline.unwrap()) });
+
+        for command in &commands {
+            request(&mut world, Caller::default(), command.clone()).unwrap();
+        }
+        for ((id, normal), is_restored) in added.into_iter().zip([None, None, requested, None]).zip(restored) {
+            assert_eq!(world.get(id).expiry, if is_restored { normal } else { deadline }, "node {id}: {commands:?}");
+        }
+        assert_eq!(world.get(chosen).expiry, deadline, "{commands:?}");
+    }
+}
+
+#[test]
 fn former_admin_gets_no_approved_node_that_they_could_renew() {
     let (mut world, key) = with_socket_key();
     world.ok(Command::ReplicaUp(Replica { device_approval: true, ..replica(1, 1) }));
