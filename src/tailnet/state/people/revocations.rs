@@ -12,7 +12,7 @@ use super::notice::{Doubt, Notice};
 use super::{Person, accounts, directory, edit_person, find, guests, operators, person};
 use crate::apply::Transaction;
 use crate::table::{Accounts, DirectoryGroups, DirectoryUsers};
-use crate::{Outcome, Refused, State, User, UserId, user};
+use crate::{Outcome, Refused, Role, State, User, UserId, user};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Repeats the revocations of `replaced`, which must be a later state of the imported tailnet.
@@ -68,8 +68,7 @@ pub fn held_back(exported: &State, imported: &State) -> Vec<String> {
         let lost: Vec<&str> = old.access.groups.difference(&new.access.groups).map(String::as_str).collect();
         let parts = [
             (new.is_disabled() && !old.is_disabled()).then(|| "disabled".to_owned()),
-            (new.access.role < old.access.role)
-                .then(|| format!("{} instead of {}", new.access.role.name(), old.access.role.name())),
+            (new.access.role < old.access.role).then(|| describe_role(imported, new, old.access.role)),
             (after.is_guest && !before.is_guest).then(|| "still a guest".to_owned()),
             (!lost.is_empty()).then(|| format!("not in {}", lost.join(", "))),
             after.end.filter(|_| after.end != before.end).map(|end| format!("access ends at {end}")),
@@ -81,6 +80,30 @@ pub fn held_back(exported: &State, imported: &State) -> Vec<String> {
         (!parts.is_empty()).then(|| format!("{}: {}", old.name, parts.join("; ")))
     };
     exported.users().filter_map(|it| describe(it)).collect()
+}
+
+/// Describes a role that is lower than the exported one, and how to restore that.
+fn describe_role(state: &State, user: &User, exported: Role) -> String {
+    let (role, exported) = (user.access.role.name(), exported.name());
+    let remedy = if user.provider_id.is_empty() || person(state, user.id).roles.is_some() {
+        format!("to restore it, run \"quorumscale{} users set-role --id {} {exported}\"", state.tailnet_flag(), user.id)
+    } else {
+        "oidc.roles decides at their next login".to_owned()
+    };
+    format!("{role} instead of {exported} ({remedy})")
+}
+
+/// Refuses an import that takes away a tailnet's last admin. Choosing one from either state could pick an intruder or a
+/// leaver. An inactive tailnet is exempt, because its users cannot be changed first.
+pub(crate) fn check_admins(imported: &State, replaced: &State) -> Result<(), Refused> {
+    let admin = |state: &State| state.users().find(|user| state.can_administer(user)).map(|user| user.name.clone());
+    match (admin(imported), admin(replaced)) {
+        (None, Some(name)) if replaced.is_active() => Err(Refused::ImportInvalid(format!(
+            "it would leave no admin who can sign in: first give one of the export's admins their access back, or \
+             disable {name} and any other admin, and appoint one after the import"
+        ))),
+        _ => Ok(()),
+    }
 }
 
 /// Removes the members that a directory's groups no longer had in `replaced`.

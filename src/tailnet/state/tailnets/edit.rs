@@ -277,6 +277,9 @@ fn import(
                 if txn.has_current_rules() && data_time <= replaced.clock() {
                     revocations::keep(txn, replaced)?;
                 }
+                if txn.has_current_rules() {
+                    revocations::check_admins(txn, replaced)?;
+                }
             }
             None => {
                 operators::forget(txn);

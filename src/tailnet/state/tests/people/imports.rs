@@ -5,6 +5,7 @@ use super::unknown_creators::{
 };
 use super::*;
 use crate::lifecycle::{ACME, acme, host, write};
+use quorumscale_state::people::accounts::{AccountEdit, MethodChange};
 use quorumscale_state::tailnets::{PackedTailnet, TailnetEdit};
 
 fn replace_with(world: &mut World, content: PackedTailnet) {
@@ -129,40 +130,72 @@ fn older_export_keeps_even_the_last_admin_disabled() {
     }
 }
 
+fn set_password(text: &str) -> Vec<MethodChange> {
+    vec![MethodChange::SetPassword(text.into())]
+}
+
+fn account(edit: AccountEdit) -> Command {
+    Command::People(PeopleEdit::Account(edit.into()))
+}
+
+/// Adds an admin with a password to the hosted tailnet.
+fn add_admin(world: &mut World, name: &str) -> UserId {
+    write(world, ACME, super::under_notice::invitation(name, None, false)).unwrap();
+    let user = acme(world).user_by_name(name).unwrap().id;
+    let session = ConsoleSession {
+        id: name.into(),
+        hash: SecretHash::of("secret"),
+        kind: ConsoleSessionKind::Member(user),
+        role: Role::Auditor,
+        owner: name.into(),
+        created: world.now,
+        expires: world.now + Duration::from_secs(HOUR),
+        issuer: None,
+    };
+    let create = AccountEdit::Create { invite: name.into(), methods: set_password("old"), session };
+    for command in [account(create), set_access(user, Role::Admin)] {
+        write(world, ACME, command).unwrap();
+    }
+    user
+}
+
+#[test]
+fn import_does_not_take_away_the_last_admin() {
+    for restores_carol in [true, false] {
+        let mut world = World::new();
+        host(&mut world);
+        let [carol, dan] = ["carol", "dan"].map(|name| add_admin(&mut world, name));
+        write(&mut world, ACME, set_access(dan, Role::Member)).unwrap();
+        let content = PackedTailnet::of(acme(&world));
+        for command in [set_access(dan, Role::Admin), set_access(carol, Role::Member)] {
+            write(&mut world, ACME, command).unwrap();
+        }
+        let import =
+            TailnetEdit::Import { content: content.clone(), sealed_key: String::new(), name: None, replace: true };
+        assert_refused(write(&mut world, TailnetId::DEFAULT, Command::Tailnet(import)), "disable dan");
+        assert_eq!(admission::of(acme(&world), dan), Ok(Role::Admin));
+
+        let remedy = if restores_carol { set_access(carol, Role::Admin) } else { disable(dan, true) };
+        write(&mut world, ACME, remedy).unwrap();
+        replace_with(&mut world, content);
+        assert_eq!(admission::of(acme(&world), carol) == Ok(Role::Admin), restores_carol);
+    }
+}
+
 #[test]
 fn older_export_gives_no_user_their_former_access() {
-    use quorumscale_state::people::accounts::{AccountEdit, MethodChange};
-    let set_password = |text: &str| vec![MethodChange::SetPassword(text.into())];
-    let account = |edit: AccountEdit| Command::People(PeopleEdit::Account(edit.into()));
     for expected in [
-        "carol: auditor instead of admin",
+        "carol: auditor instead of admin (to restore it, run \"quorumscale --tailnet acme users set-role --id ID admin\")",
         "carol: keeps the newer sign-in methods",
         "carol: not in group:oncall",
         "carol: disabled; not in group:oncall; needs an invitation to sign in",
     ] {
         let mut world = World::new();
         host(&mut world);
-        let (id, name, (secret, email)) = ("carol".to_owned(), "carol".to_owned(), Default::default());
-        let invites = vec![NewInvite { id, secret, name, email, role: None, resets: false, is_guest: false }];
-        let invitation = InviteEdit::Create { inviter: None, invites };
-        write(&mut world, ACME, Command::People(PeopleEdit::Invite(invitation))).unwrap();
-        let user = acme(&world).user_by_name("carol").unwrap().id;
-        let session = ConsoleSession {
-            id: "carol".into(),
-            hash: SecretHash::of("secret"),
-            kind: ConsoleSessionKind::Member(user),
-            role: Role::Auditor,
-            owner: "carol".into(),
-            created: world.now,
-            expires: world.now + Duration::from_secs(HOUR),
-            issuer: None,
-        };
-        let create = AccountEdit::Create { invite: "carol".into(), methods: set_password("old"), session };
+        let user = add_admin(&mut world, "carol");
         let grant =
             AccessEdit::Grant { user, group: "group:oncall".into(), duration: Duration::from_secs(YEAR), by: None };
-        for command in [account(create), set_access(user, Role::Admin), Command::People(PeopleEdit::Access(grant))] {
-            write(&mut world, ACME, command).unwrap();
-        }
+        write(&mut world, ACME, Command::People(PeopleEdit::Access(grant))).unwrap();
         let (exported, content) = (acme(&world).clone(), PackedTailnet::of(acme(&world)));
         let change = if expected.contains("auditor") {
             set_access(user, Role::Auditor)
@@ -180,7 +213,7 @@ fn older_export_gives_no_user_their_former_access() {
         let latest = accounts::get(acme(&world), user).cloned();
         for _ in 0..2 {
             replace_with(&mut world, content.clone());
-            assert_eq!(revocations::held_back(&exported, acme(&world)), [expected]);
+            assert_eq!(revocations::held_back(&exported, acme(&world)), [expected.replace("ID", &user.to_string())]);
             assert_eq!(accounts::get(acme(&world), user), latest.as_ref(), "{expected}");
         }
         if expected.contains("newer") {
