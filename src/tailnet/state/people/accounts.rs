@@ -316,6 +316,7 @@ pub(super) fn rewind(txn: &mut Transaction) {
     for (user, account) in txn.tables.accounts.clone().iter() {
         let mut account = Account::clone(account);
         account.totp.iter_mut().for_each(|totp| totp.last_step = totp.last_step.min(totp_step(txn.now()) + 1));
+        account.changed = account.changed.min(Some(txn.now()));
         txn.put::<Accounts>(user, account);
     }
 }

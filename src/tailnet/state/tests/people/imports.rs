@@ -233,6 +233,26 @@ fn older_export_gives_no_user_their_former_access() {
 }
 
 #[test]
+fn password_from_a_clock_jump_does_not_outrank_a_later_one() {
+    let (mut home, mut away) = (World::new(), World::new());
+    host(&mut home);
+    host(&mut away);
+    store_rows(&mut home);
+    advance(&mut home, YEAR);
+    let user = add_admin(&mut home, "carol");
+    store_rows(&mut home);
+    set_back(&mut home, YEAR);
+    replace_with(&mut away, PackedTailnet::of(acme(&home)));
+    away.wait(HOUR);
+    let change = AccountEdit::Change { user, changes: set_password("new"), session: String::new() };
+    write(&mut away, ACME, account(change)).unwrap();
+    home.wait(2 * HOUR);
+    write(&mut home, ACME, create_user("dan")).unwrap();
+    replace_with(&mut home, PackedTailnet::of(acme(&away)));
+    assert_eq!(accounts::get(acme(&home), user).unwrap().password.as_deref(), Some("new"));
+}
+
+#[test]
 fn newer_export_keeps_the_credentials_that_the_replaced_tailnet_never_had() {
     let (mut home, mut away) = (World::new(), World::new());
     host(&mut home);
