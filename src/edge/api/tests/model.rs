@@ -18,8 +18,6 @@ const SEEDS: u64 = 12;
 const STEPS: usize = 300;
 const USERS: usize = 3;
 const KEYS: &str = "/api/v2/tailnet/-/keys";
-/// The operations that can give lasting access, which a credential under notice cannot.
-const GRANTS: [&str; 6] = ["disable", "approve", "policy", "setting", "name server", "lock"];
 const SCOPES: [&str; 4] = ["all", "all:read", "oauth_keys", "devices:core:read"];
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -61,6 +59,9 @@ struct User {
     disabled_by_admin: bool,
     /// The user may know the secrets that depend on no person.
     has_been_admin: bool,
+    /// The user has left as an admin, and not through a credential that depends on no person. All of those descend from
+    /// the first key, so they share one notice.
+    is_suspect: bool,
 }
 
 struct AuthKey {
@@ -122,8 +123,28 @@ impl Model {
         !self.users[user].refused_by_provider && !self.users[user].disabled_by_admin
     }
 
+    fn is_active_admin(&self, user: usize) -> bool {
+        self.is_enabled(user) && self.users[user].role == Role::Admin
+    }
+
     fn has_left(&self, user: usize) -> bool {
-        self.users[user].has_been_admin && !(self.is_enabled(user) && self.users[user].role == Role::Admin)
+        self.users[user].has_been_admin && !self.is_active_admin(user)
+    }
+
+    fn is_under_notice(&self, credential: usize) -> bool {
+        self.person(credential).is_none()
+            && (0..USERS).any(|user| self.users[user].is_suspect && !self.is_active_admin(user))
+    }
+
+    /// Returns true if a request gives lasting access, which a credential under notice cannot.
+    fn gives_access(&self, name: &'static str, request: &str, body: &Value) -> bool {
+        match name {
+            "disable" => request.ends_with("/enable"),
+            "approve" => body["revoke"] == false,
+            // These always send the same value, so only the first success changes anything.
+            "policy" | "setting" | "name server" => !self.seen.contains(&(name, 200)),
+            _ => name == "lock",
+        }
     }
 
     /// Returns a credential and those that it was created with.
@@ -192,17 +213,19 @@ impl Model {
     ) -> Option<Value> {
         let Credential { kind, text, .. } = self.credentials[caller].clone();
         let is_link = matches!(kind, Kind::Derived { is_link: true, .. });
-        let expected =
-            self.rights(caller).filter(|_| !is_link).map_or(401, |rights| if allows(rights) { 200 } else { 403 });
+        let expected = match self.rights(caller).filter(|_| !is_link) {
+            None => 401,
+            Some(rights) if !allows(rights) => 403,
+            Some(_) if self.is_under_notice(caller) && self.gives_access(name, request, &body) => 409,
+            Some(_) => 200,
+        };
         let secret =
             if matches!(kind, Kind::ApiKey | Kind::Token(_)) { Secret::Bearer(text) } else { Secret::Cookie(text) };
         let last_entry = |world: &World| world.cluster.view().audit().next().map(|entry| entry.id);
         let (before, (method, path)) = (last_entry(&self.world), request.split_once(' ').unwrap());
         let response = secret.call(&self.api, method, path, body).await;
-        let may_be_under_notice = self.person(caller).is_none() && (0..USERS).any(|user| self.has_left(user));
-        let is_held = may_be_under_notice && GRANTS.contains(&name) && response.text.contains("users orphans");
-        let expected = if expected == 200 && is_held { 409 } else { expected };
         assert_eq!(response.status, expected, "{request} as {:?}: {}", self.credentials[caller], response.text);
+        assert!(expected != 409 || response.text.contains("users orphans"), "{request}: {}", response.text);
         assert!(expected == 200 || last_entry(&self.world) == before, "the refused {request} changed something");
         self.seen.insert((name, expected));
         (expected == 200).then(|| response.json())
@@ -243,7 +266,9 @@ impl Model {
 
     async fn change_user_at_provider(&mut self, user: usize) {
         let role = *[Role::ALL.as_slice(), &[Role::Admin, Role::Member]].concat().choose(&mut self.rng).unwrap();
+        let was_admin = self.is_active_admin(user);
         (self.users[user].role, self.users[user].refused_by_provider) = (role, self.rng.random_bool(0.2));
+        self.users[user].is_suspect |= was_admin && !self.is_active_admin(user);
         self.users[user].has_been_admin |= role == Role::Admin;
         self.world.set_access(user_id(user), role, self.users[user].refused_by_provider).await;
     }
@@ -262,6 +287,7 @@ impl Model {
             self.world.ok("POST", &format!("/user/{}/enable", user_id(user)), Value::Null).await;
         }
         if needs_socket || self.call(("disable", caller), is_admin, &request, Value::Null).await.is_some() {
+            self.users[user].is_suspect |= disable && self.is_active_admin(user) && self.person(caller).is_some();
             self.users[user].disabled_by_admin = disable;
             self.users[user].refused_by_provider &= disable;
         }
