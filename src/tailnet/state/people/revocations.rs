@@ -12,10 +12,33 @@ use super::notice::{Doubt, Notice};
 use super::{Person, accounts, directory, edit_person, find, guests, operators, person};
 use crate::apply::Transaction;
 use crate::table::{Accounts, DirectoryGroups, DirectoryUsers};
-use crate::{Outcome, Refused, Role, State, User, UserId, user};
+use crate::{AuditRecord, Outcome, Refused, Role, State, User, UserId, user};
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
-/// Repeats the revocations of `replaced`, which must be a later state of the imported tailnet.
+/// Returns true if `replaced` may have revocations that the export lacks. That is not so for the copy that a tailnet left
+/// behind when it moved, unless someone has changed people or credentials there since.
+pub(crate) fn may_be_missing(exported: &State, replaced: &State) -> bool {
+    let is_exported = |entry: AuditRecord| {
+        // An import renumbers the entries.
+        let earlier = exported.audit_before(None, Some(entry.time + Duration::from_millis(1)));
+        earlier
+            .take_while(|it| it.time == entry.time)
+            .any(|it| it.action == entry.action && it.subject == entry.subject)
+    };
+    exported.clock() <= replaced.clock() || !replaced.audit_of_actions(can_revoke).next().is_none_or(is_exported)
+}
+
+fn can_revoke(action: &str) -> bool {
+    match action.split_once('.').unwrap_or_default() {
+        // These only add something, or happen in every copy when a deadline passes.
+        (_, "create" | "invite" | "request" | "signin" | "lapse") | ("access", "expire") => false,
+        ("access" | "account" | "invitation" | "scim" | "share" | "user", _) => true,
+        (resource, _) => matches!(resource, "apikey" | "apptoken" | "federatedidentity" | "oauthclient" | "preauthkey"),
+    }
+}
+
+/// Repeats the revocations of `replaced`, which is a later state or another copy of the imported tailnet.
 pub(crate) fn keep(txn: &mut Transaction, replaced: &State) -> Outcome {
     // Disabling an inviter would hide their invitations, so the credentials come first.
     for id in ended_credentials(txn, replaced) {

@@ -252,6 +252,7 @@ fn import(
     if existing.is_some() && !replace {
         return Err(TailnetConflict::AlreadyImported(label(root, id)).into());
     }
+    let keeps_revocations = existing.as_ref().is_some_and(|replaced| revocations::may_be_missing(&exported, replaced));
     let has_reused_name = login_names::is_reused(root, id, &name)?;
     remove(root, id);
     check_room(root)?;
@@ -273,11 +274,10 @@ fn import(
             Some(replaced) => {
                 keep_from(replaced, txn);
                 operators::keep_suspensions(txn, replaced)?;
-                // A tailnet that returns from another cluster is newer than the copy that it left here.
-                if txn.has_current_rules() && data_time <= replaced.clock() {
-                    revocations::keep(txn, replaced)?;
-                }
                 if txn.has_current_rules() {
+                    if keeps_revocations {
+                        revocations::keep(txn, replaced)?;
+                    }
                     revocations::check_admins(txn, replaced)?;
                 }
             }

@@ -264,6 +264,30 @@ fn newer_export_keeps_the_credentials_that_the_replaced_tailnet_never_had() {
 }
 
 #[test]
+fn newer_export_keeps_only_the_revocations_that_it_has_not_seen() {
+    let audited = |world: &mut World, command: Command| {
+        let mut proposal = world.proposal(Envelope { tailnet: ACME, ..command.into() });
+        proposal.origin = Some(Origin::new("root", "socket"));
+        world.wait(1);
+        world.state.apply(world.state.index() + 1, &proposal).outcome.unwrap();
+    };
+    for is_diverged in [false, true] {
+        let (mut home, mut away) = (World::new(), World::new());
+        host(&mut home);
+        host(&mut away);
+        let [carol, dan, _] = ["carol", "dan", "erin"].map(|name| add_admin(&mut home, name));
+        audited(&mut home, disable(carol, true));
+        away.wait(HOUR);
+        replace_with(&mut away, PackedTailnet::of(acme(&home)));
+        audited(&mut away, disable(carol, false));
+        audited(&mut home, if is_diverged { disable(dan, true) } else { create_user("frank") });
+        replace_with(&mut home, PackedTailnet::of(acme(&away)));
+        let expected = if is_diverged { vec!["carol: disabled", "dan: disabled"] } else { Vec::new() };
+        assert_eq!(revocations::held_back(acme(&away), acme(&home)), expected);
+    }
+}
+
+#[test]
 fn import_does_not_confuse_the_users_that_two_copies_have_added() {
     let (mut home, mut away) = (World::new(), World::new());
     host(&mut home);
