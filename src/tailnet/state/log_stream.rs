@@ -195,7 +195,7 @@ fn set(txn: &mut Transaction, config: &LogStreamConfig) {
     let (created, progress) = match txn.log_stream() {
         Some(old) => (old.created, LogStreamProgress { failure: None, is_verified: false, ..old.progress.clone() }),
         // The stream starts with the entry for its own creation.
-        None => (txn.now(), LogStreamProgress { position: version - 1, ..LogStreamProgress::default() }),
+        None => (txn.now(), LogStreamProgress { position: txn.audit_id(version) - 1, ..LogStreamProgress::default() }),
     };
     txn.put::<LogStreamTable>((), LogStream { version, created, config: config.clone(), progress });
 }

@@ -60,7 +60,8 @@ fn changes_since(view: &State, first: u64) -> String {
     let (revocations, others): (Vec<_>, Vec<_>) =
         view.audit().take_while(is_at_stake).partition(|record| can_revoke(&record.action));
     // The cluster's status must not show the content of a hosted tailnet.
-    let hosted: usize = view.all_hosted().map(|it| it.audit().take_while(|record| record.id >= first).count()).sum();
+    let count = |tailnet: &State| tailnet.audit().take_while(|record| record.id >= tailnet.audit_id(first)).count();
+    let hosted: usize = view.all_hosted().map(|tailnet| count(tailnet)).sum();
     let mut text = format!("{} and {}", list(&revocations, "possible revocation"), list(&others, "other change"));
     if hosted > 0 {
         text += &format!(", plus {hosted} in hosted tailnets");

@@ -48,7 +48,7 @@ pub(crate) fn store(
     let author = txn.caller.author().unwrap_or_else(|| implied_author(origin, command));
     let changes = changes(txn, command);
     let detail = AuditDetail { actor, author, expiry, resource, values, text, changes, unchanged };
-    txn.put::<AuditDetails>(txn.index(), StoredDetail::new(&detail));
+    txn.put::<AuditDetails>(txn.audit_id(txn.index()), StoredDetail::new(&detail));
     while let Some(oldest) = txn.indexes.audit_details.excess()
         && let Some(detail) = txn.tables.audit_details.stored(&oldest).and_then(|it| it.read(StoredDetail::decode))
     {

@@ -25,7 +25,7 @@ pub(crate) fn record(txn: &mut Transaction, cause: Cause, done: &Done, event: Op
     let Subject { text: subject, resource } = subject;
     let resource = resource.map(|it| AuditResource { name: it.name.as_deref().map(sanitize), ..it });
     let record = AuditRecord {
-        id: txn.index(),
+        id: txn.audit_id(txn.index()),
         time: txn.now(),
         by: sanitize(&origin.by),
         from: sanitize(&origin.from),

@@ -73,7 +73,7 @@ pub struct AdminAction {
 /// An entry in the audit log.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AuditRecord {
-    /// The command's log index, which is unique and increases over time.
+    /// See [`crate::State::audit_id`]. It is unique, and increases over time.
     pub id: u64,
     pub time: Time,
     /// See [`Origin::by`].

@@ -12,6 +12,13 @@ use std::sync::{Arc, LazyLock};
 type Key = (u64, u64);
 
 impl State {
+    /// Returns the ID of the audit entry and of the deletion of the command at a log index. A tailnet that came from a
+    /// cluster with a longer log continues after its own IDs.
+    pub fn audit_id(&self, index: u64) -> u64 {
+        let counters = self.tables.counters.get(&()).filter(|_| self.has_current_rules());
+        index + counters.map_or(0, |counters| counters.serial_offset)
+    }
+
     /// Returns the audit log entries, newest first.
     pub fn audit(&self) -> impl Iterator<Item = AuditRecord> + '_ {
         self.audit_of_actions(|_| true)

@@ -20,7 +20,7 @@ use std::time::Duration;
 /// behind when it moved, unless someone has changed people or credentials there since.
 pub(crate) fn may_be_missing(exported: &State, replaced: &State) -> bool {
     let is_exported = |entry: AuditRecord| {
-        // An import renumbers the entries.
+        // An import in format 12 renumbers the entries.
         let earlier = exported.audit_before(None, Some(entry.time + Duration::from_millis(1)));
         earlier
             .take_while(|it| it.time == entry.time)

@@ -258,8 +258,8 @@ fn import(
     check_room(root)?;
     let (copy_replicas, replica) = (replica_copier(root), root.replicas().next().map_or(ReplicaId(0), |it| it.id));
     let tailnet = Tailnet { name, deletion: None, sealed_key: sealed_key.into(), has_reused_name, ..tailnet };
-    let exported = export::detached(&exported, root.index())
-        .and_then(|state| export::rebased(&state, root.index()))
+    let exported = export::detached(&exported, root)
+        .and_then(|state| export::rebased(&state, root))
         .map_err(|e| Refused::ImportInvalid(e.to_string()))?;
     let others = State::clone(root);
     let (_, state, (_, mut changes)) = prepare(root, exported, &mut |txn| {

@@ -1,8 +1,9 @@
 //! The portable form of a hosted tailnet.
 
 use super::ROW_PREFIX;
+use crate::apply::Transaction;
 use crate::table::declaration::Export;
-use crate::table::{AuditDetails, AuditTable, ClockTable, LogStreamTable, Nodes, OnlineSince, Table};
+use crate::table::{AuditDetails, AuditTable, ClockTable, LogStreamTable, Nodes, OnlineSince, Table, Tables};
 use crate::{
     AuditRecord, DnsValueError, LoadError, Node, PREVIOUS_FORMAT, Row, State, TailnetId, bookkeeping, outbox, people,
     table,
@@ -45,6 +46,11 @@ pub enum ExportError {
          run \"quorumscale cluster upgrade finish\" if the format is held"
     )]
     TooNew { export: u32, cluster: u32 },
+    #[error(
+        "this cluster cannot keep the tailnet's whole audit log until its upgrade is complete: upgrade all replicas, and \
+         run \"quorumscale cluster upgrade finish\" if the format is held"
+    )]
+    HistoryTooLong,
     #[error(transparent)]
     Policy(#[from] crate::policy_names::TooManyNames),
 }
@@ -100,10 +106,12 @@ impl std::fmt::Debug for PackedTailnet {
 }
 
 /// Returns an exported state without the rows of its former cluster, and with serial numbers that continue after its own.
-pub(super) fn detached(exported: &State, index: u64) -> Result<State, LoadError> {
+pub(super) fn detached(exported: &State, root: &Transaction) -> Result<State, LoadError> {
     let mut tables = exported.tables.clone();
     let mut counters = tables.counters.get(&()).map(|counters| **counters).unwrap_or_default();
-    counters.serial_offset = counters.serial_offset.saturating_add(exported.index().saturating_sub(index));
+    // The import has an audit entry, whose ID must differ from that of the export's last command.
+    let next = exported.index().saturating_add(root.has_current_rules().into());
+    counters.serial_offset = counters.serial_offset.saturating_add(next.saturating_sub(root.index()));
     table::CountersTable::set(&mut tables, (), Some(Arc::new(counters)));
     // The queue stays behind, so these invitations will not be sent.
     for invite in outbox::waiting(exported).filter_map(|email| exported.tables.user_invites.get(&email.message.key())) {
@@ -114,22 +122,43 @@ pub(super) fn detached(exported: &State, index: u64) -> Result<State, LoadError>
     State::load(tables.rows().filter(is_kept).map(|row| (row.key, row.value.unwrap_or_default())))
 }
 
-/// Returns a state whose log positions are all below `index`. Those from another cluster may be ahead of this one's,
-/// and audit entries and deletions use them as their IDs. These are numbered again from 1, and the oldest are dropped
-/// if this cluster's log is too short for all of them.
-pub(super) fn rebased(exported: &State, index: u64) -> Result<State, LoadError> {
+/// Returns a state whose log positions are all below the root's. Those from another cluster may be ahead of it.
+pub(super) fn rebased(exported: &State, root: &Transaction) -> Result<State, LoadError> {
     let mut state = exported.clone();
-    if exported.index() < index {
+    if exported.index() < root.index() {
         return Ok(state);
     }
-    let tables = &exported.tables;
-    let used: BTreeSet<u64> =
-        exported.audit().map(|entry| entry.id).chain(tables.trash.keys().map(|key| key.0)).collect();
+    let new = &mut *state.tables;
+    if !root.has_current_rules() {
+        renumber_history(exported, root.index(), new);
+    }
+    // The service routing is chosen again when the hosts reconnect.
+    new.service_routings = Default::default();
+    for node in exported.nodes() {
+        Nodes::set(new, node.id, Some(Arc::new(Node { version: 0, ..Node::clone(node) })));
+        OnlineSince::set(new, node.id, None);
+    }
+    let clock = exported.tables.clock.get(&()).map(|clock| Arc::new(bookkeeping::Clock { index: 0, ..**clock }));
+    ClockTable::set(new, (), clock);
+    State::load(state.tables.rows().map(|row| (row.key, row.value.unwrap_or_default())))
+}
+
+/// Returns the length that the log must have for format 12 to import a tailnet's whole history.
+pub(super) fn history_length(exported: &State) -> u64 {
+    history_ids(exported).len() as u64
+}
+
+fn history_ids(state: &State) -> BTreeSet<u64> {
+    state.audit().map(|entry| entry.id).chain(state.tables.trash.keys().map(|key| key.0)).collect()
+}
+
+/// Numbers the audit entries and deletions again from 1, because format 12 uses log positions as their IDs. Drops the
+/// oldest if there are more than `index`.
+fn renumber_history(exported: &State, index: u64, new: &mut Tables) {
+    let (tables, used) = (&exported.tables, history_ids(exported));
     let kept: Vec<u64> = used.iter().copied().skip((used.len() + 1).saturating_sub(index as usize)).collect();
     let renumber = |id: u64| kept.binary_search(&id).ok().map(|position| position as u64 + 1);
-    let new = &mut *state.tables;
-    // The service routing is chosen again when the hosts reconnect.
-    (new.audit, new.audit_details, new.trash, new.service_routings) = Default::default();
+    (new.audit, new.audit_details, new.trash) = Default::default();
     for (key, entry) in tables.audit.iter() {
         let entry = entry.decode();
         let entry = renumber(entry.id).map(|id| Arc::new(AuditRecord { id, ..entry }));
@@ -148,20 +177,12 @@ pub(super) fn rebased(exported: &State, index: u64) -> Result<State, LoadError> 
         stream.progress.position = kept.partition_point(|id| *id <= stream.progress.position) as u64;
         LogStreamTable::set(new, (), Some(Arc::new(stream)));
     }
-    for node in exported.nodes() {
-        Nodes::set(new, node.id, Some(Arc::new(Node { version: 0, ..Node::clone(node) })));
-        OnlineSince::set(new, node.id, None);
-    }
-    let clock = tables.clock.get(&()).map(|clock| Arc::new(bookkeeping::Clock { index: 0, ..**clock }));
-    ClockTable::set(new, (), clock);
-    State::load(state.tables.rows().map(|row| (row.key, row.value.unwrap_or_default())))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::COMMAND_FORMAT;
-    use crate::apply::Transaction;
 
     #[test]
     fn previous_release_reads_only_its_own_format() {

@@ -3,7 +3,7 @@
 
 #[allow(clippy::disallowed_types, reason = "finds the tailnet that an import replaces")]
 use super::AcrossTailnets;
-use super::{ExportError, Quotas, SettingScope, Tailnet};
+use super::{ExportError, Quotas, SettingScope, Tailnet, export};
 use crate::table::{SettingsTable, StoredSettings, Table, TailnetTable, TrashLimitsTable};
 use crate::trash::TrashLimits;
 use crate::{DnsName, Settings, State, trash};
@@ -42,6 +42,9 @@ impl Terms {
         // The tailnet would keep its format, and follow rules that some replicas don't have.
         if exported.command_format() > root.command_format() {
             return Err(ExportError::TooNew { export: exported.command_format(), cluster: root.command_format() });
+        }
+        if !root.has_current_rules() && export::history_length(exported) > root.index() {
+            return Err(ExportError::HistoryTooLong);
         }
         if let Some(policy) = exported.policy() {
             crate::policy_names::check_count(&policy.text)?;

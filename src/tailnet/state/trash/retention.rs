@@ -29,7 +29,7 @@ pub(crate) fn capture(txn: &mut Transaction, cause: Cause) {
     let (by, actor) =
         origin.map(|origin| (audit::event::sanitize(&origin.by), origin.actor.clone())).unwrap_or_default();
     let bulk = open_bulk(txn, &by).filter(|_| matches!(cause.command, Some(Command::DeleteNode { .. })));
-    let (deletion, first) = bulk.unwrap_or((txn.index(), 0));
+    let (deletion, first) = bulk.unwrap_or((txn.audit_id(txn.index()), 0));
     for (position, content) in (first..).zip(deleted) {
         let size = stored_value(&content).len() as u64;
         let item = TrashItem { deleted: txn.now(), by: by.clone(), actor: actor.clone(), size, content };

@@ -6,11 +6,19 @@ use super::unknown_creators::{
 use super::*;
 use crate::lifecycle::{ACME, acme, host, write};
 use quorumscale_state::people::accounts::{AccountEdit, MethodChange};
+use quorumscale_state::tailnets::transfer::Terms;
 use quorumscale_state::tailnets::{PackedTailnet, TailnetEdit};
 
 fn replace_with(world: &mut World, content: PackedTailnet) {
     let import = TailnetEdit::Import { content, sealed_key: String::new(), name: None, replace: true };
     write(world, TailnetId::DEFAULT, Command::Tailnet(import)).unwrap();
+}
+
+fn write_audited(world: &mut World, command: Command) {
+    let mut proposal = world.proposal(Envelope { tailnet: ACME, ..command.into() });
+    proposal.origin = Some(Origin::new("root", "socket"));
+    world.wait(1);
+    world.state.apply(world.state.index() + 1, &proposal).outcome.unwrap();
 }
 
 #[test]
@@ -265,22 +273,16 @@ fn newer_export_keeps_the_credentials_that_the_replaced_tailnet_never_had() {
 
 #[test]
 fn newer_export_keeps_only_the_revocations_that_it_has_not_seen() {
-    let audited = |world: &mut World, command: Command| {
-        let mut proposal = world.proposal(Envelope { tailnet: ACME, ..command.into() });
-        proposal.origin = Some(Origin::new("root", "socket"));
-        world.wait(1);
-        world.state.apply(world.state.index() + 1, &proposal).outcome.unwrap();
-    };
     for is_diverged in [false, true] {
         let (mut home, mut away) = (World::new(), World::new());
         host(&mut home);
         host(&mut away);
         let [carol, dan, _] = ["carol", "dan", "erin"].map(|name| add_admin(&mut home, name));
-        audited(&mut home, disable(carol, true));
+        write_audited(&mut home, disable(carol, true));
         away.wait(HOUR);
         replace_with(&mut away, PackedTailnet::of(acme(&home)));
-        audited(&mut away, disable(carol, false));
-        audited(&mut home, if is_diverged { disable(dan, true) } else { create_user("frank") });
+        write_audited(&mut away, disable(carol, false));
+        write_audited(&mut home, if is_diverged { disable(dan, true) } else { create_user("frank") });
         replace_with(&mut home, PackedTailnet::of(acme(&away)));
         let expected = if is_diverged { vec!["carol: disabled", "dan: disabled"] } else { Vec::new() };
         assert_eq!(revocations::held_back(acme(&away), acme(&home)), expected);
@@ -300,6 +302,32 @@ fn import_does_not_confuse_the_users_that_two_copies_have_added() {
     write(&mut home, ACME, create_user("frank")).unwrap();
     replace_with(&mut home, PackedTailnet::of(acme(&away)));
     assert_eq!(revocations::held_back(acme(&away), acme(&home)), ["dan: disabled"]);
+}
+
+#[test]
+fn younger_cluster_keeps_the_whole_history() {
+    let history = |world: &World| -> Vec<_> {
+        acme(world).audit().map(|entry| (entry.id, entry.action, acme(world).audit_facts(entry.id).is_some())).collect()
+    };
+    for format in [PREVIOUS_FORMAT, COMMAND_FORMAT] {
+        let mut old = World::with_format(settings(), format);
+        host(&mut old);
+        (0..50).for_each(|n| write_audited(&mut old, create_user(&format!("user{n}"))));
+        let terms = Terms { name: None, domain: None, quotas: Default::default() };
+        let error = terms.apply(acme(&old), &World::with_format(settings(), PREVIOUS_FORMAT).state).map(drop);
+        assert!(error.unwrap_err().to_string().contains("upgrade all"));
+        // Each move is to a cluster with a shorter log.
+        for name in ["carol", "dan"] {
+            let mut young = World::new();
+            young.now = old.now;
+            replace_with(&mut young, PackedTailnet::of(acme(&old)));
+            write_audited(&mut young, create_user(name));
+            let entries = history(&young);
+            assert_eq!(entries[2..], history(&old));
+            assert!(entries.is_sorted_by(|a, b| a.0 > b.0) && entries[0].2, "{:?}", &entries[..3]);
+            old = young;
+        }
+    }
 }
 
 #[test]
