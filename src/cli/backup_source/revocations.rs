@@ -5,61 +5,8 @@ use crate::cli::table::sanitize;
 #[allow(clippy::disallowed_types, reason = "a backup covers all tailnets")]
 use quorumscale_state::tailnets::AcrossTailnets;
 use quorumscale_state::wording::Wording;
-use quorumscale_state::{State, Time};
+use quorumscale_state::{State, Time, may_revoke};
 use std::collections::BTreeSet;
-
-/// The operations that take access away, whatever the type of the resource.
-const REVOKING: [&str; 16] = [
-    "delete",
-    "disable",
-    "disallow",
-    "disconnect",
-    "expire",
-    "lapse",
-    "leave",
-    "logout",
-    "offboard",
-    "reject",
-    "reset",
-    "revoke",
-    "rotate",
-    "signout",
-    "suspend",
-    "unapprove",
-];
-
-/// The other actions that can take access away, depending on their values.
-const MAY_REVOKE: [&str; 29] = [
-    "account.update",
-    "app.update",
-    "federatedidentity.update",
-    "lock.init",
-    "lock.update",
-    "logstream.update",
-    "node.attributes",
-    "node.owner",
-    "node.routes",
-    "node.tags",
-    "oauthclient.update",
-    "policy.rebind",
-    "policy.rollback",
-    "policy.set",
-    "scim.connect",
-    "scim.update",
-    "service.update",
-    "settings.set",
-    "settings.unset",
-    "tailnet.import",
-    "user.access",
-    "user.end_date",
-    "user.guest",
-    "user.merge",
-    "user.move_provider",
-    "user.review",
-    "user.role",
-    "user.uninvite",
-    "webhook.update",
-];
 
 /// The audit log entries to repeat, oldest first.
 #[derive(Default)]
@@ -94,25 +41,5 @@ impl Revocations {
             lines.join("\n"),
             time(end)
         )
-    }
-}
-
-fn may_revoke(action: &str) -> bool {
-    let operation = action.rsplit('.').next().unwrap_or_default();
-    REVOKING.contains(&operation) || MAY_REVOKE.contains(&action)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::may_revoke;
-
-    #[test]
-    fn only_actions_that_can_take_access_away_are_listed() {
-        for action in ["apikey.expire", "node.routes.reject", "user.lapse", "policy.rebind", "webhook.update"] {
-            assert!(may_revoke(action), "{action}");
-        }
-        for action in ["user.create", "node.register", "node.routes.approve", "backup.take"] {
-            assert!(!may_revoke(action), "{action}");
-        }
     }
 }

@@ -86,6 +86,7 @@ mod write_set;
 pub use acme_challenge::{AcmeChallenge, AcmeChallenges, AcmeDigest, AcmeDigestError, CertificateDenied};
 pub use apply::dedupe::{EarlierAttempt, request_key};
 pub use audit::detail::{AuditAuthor, AuditChange, AuditFacts, AuditResource, AuditTarget};
+pub use audit::revoking::may_revoke;
 pub use audit::values::{AuditValue, AuditValues};
 pub use audit::{Actor, AdminAction, AuditRecord, Origin, wording};
 pub use bookkeeping::LEADER_TICK_INTERVAL;

@@ -2,39 +2,11 @@
 
 #[allow(clippy::disallowed_types, reason = "counts the changes that are at stake in every tailnet")]
 use quorumscale_state::tailnets::AcrossTailnets;
-use quorumscale_state::{AuditRecord, State};
+use quorumscale_state::{AuditRecord, State, may_revoke};
 use std::collections::BTreeMap;
 
 /// The number of changes of each kind that are named.
 const NAMED: usize = 10;
-
-/// The last words of the audit actions that can take access away.
-const REVOKING: [&str; 24] = [
-    "access",
-    "delete",
-    "disable",
-    "disallow",
-    "end_date",
-    "expire",
-    "lapse",
-    "leave",
-    "logout",
-    "offboard",
-    "owner",
-    "reject",
-    "reset",
-    "revoke",
-    "role",
-    "rollback",
-    "rotate",
-    "set",
-    "signout",
-    "suspend",
-    "tags",
-    "unapprove",
-    "uninvite",
-    "update",
-];
 
 /// Returns the problem of a replica whose log differs from those in `conflicts`, or `None` if there are none.
 pub fn explain(view: &State, conflicts: &BTreeMap<u64, u64>, is_majority: bool) -> Option<String> {
@@ -58,7 +30,7 @@ pub fn explain(view: &State, conflicts: &BTreeMap<u64, u64>, is_majority: bool) 
 fn changes_since(view: &State, first: u64) -> String {
     let is_at_stake = |record: &AuditRecord| record.id >= first;
     let (revocations, others): (Vec<_>, Vec<_>) =
-        view.audit().take_while(is_at_stake).partition(|record| can_revoke(&record.action));
+        view.audit().take_while(is_at_stake).partition(|record| may_revoke(&record.action));
     // The cluster's status must not show the content of a hosted tailnet.
     let count = |tailnet: &State| tailnet.audit().take_while(|record| record.id >= tailnet.audit_id(first)).count();
     let hosted: usize = view.all_hosted().map(|tailnet| count(tailnet)).sum();
@@ -67,10 +39,6 @@ fn changes_since(view: &State, first: u64) -> String {
         text += &format!(", plus {hosted} in hosted tailnets");
     }
     text
-}
-
-fn can_revoke(action: &str) -> bool {
-    action.rsplit('.').next().is_some_and(|verb| REVOKING.contains(&verb))
 }
 
 /// Counts the records, and names the oldest ones.

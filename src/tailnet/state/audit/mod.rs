@@ -7,6 +7,7 @@ pub(crate) mod fields;
 pub(crate) mod policy;
 pub(crate) mod quota;
 pub(crate) mod range;
+pub(crate) mod revoking;
 pub(crate) mod stored_detail;
 pub(crate) mod values;
 pub mod wording;

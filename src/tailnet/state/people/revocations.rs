@@ -12,7 +12,7 @@ use super::notice::{Doubt, Notice};
 use super::{Person, accounts, directory, edit_person, find, guests, operators, person};
 use crate::apply::Transaction;
 use crate::table::{Accounts, DirectoryGroups, DirectoryUsers};
-use crate::{AuditRecord, Outcome, Refused, Role, State, User, UserId, user};
+use crate::{AuditRecord, Outcome, Refused, Role, State, User, UserId, may_revoke, user};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -26,16 +26,18 @@ pub(crate) fn may_be_missing(exported: &State, replaced: &State) -> bool {
             .take_while(|it| it.time == entry.time)
             .any(|it| it.action == entry.action && it.subject == entry.subject)
     };
-    exported.clock() <= replaced.clock() || !replaced.audit_of_actions(can_revoke).next().is_none_or(is_exported)
+    exported.clock() <= replaced.clock() || !replaced.audit_of_actions(is_kept).next().is_none_or(is_exported)
 }
 
-fn can_revoke(action: &str) -> bool {
-    match action.split_once('.').unwrap_or_default() {
-        // These only add something, or happen in every copy when a deadline passes.
-        (_, "create" | "invite" | "request" | "signin" | "lapse") | ("access", "expire") => false,
-        ("access" | "account" | "invitation" | "scim" | "share" | "user", _) => true,
-        (resource, _) => matches!(resource, "apikey" | "apptoken" | "federatedidentity" | "oauthclient" | "preauthkey"),
-    }
+/// Returns true for the revocations that [`keep`] repeats, except those that happen in every copy at a deadline.
+fn is_kept(action: &str) -> bool {
+    const PEOPLE: [&str; 6] = ["access", "account", "invitation", "scim", "share", "user"];
+    const CREDENTIALS: [&str; 6] =
+        ["apikey", "apptoken", "credential", "federatedidentity", "oauthclient", "preauthkey"];
+    let resource = action.split('.').next().unwrap_or_default();
+    (PEOPLE.contains(&resource) || CREDENTIALS.contains(&resource))
+        && may_revoke(action)
+        && !matches!(action, "access.expire" | "user.lapse")
 }
 
 /// Repeats the revocations of `replaced`, which is a later state or another copy of the imported tailnet.
