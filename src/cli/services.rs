@@ -59,7 +59,7 @@ enum Command {
         service: Selector,
         #[command(flatten)]
         fields: Fields,
-        /// New name, which the hosts and the policy must then use
+        /// New name, which the hosts must then use
         #[arg(long, value_name = "string")]
         new_name: Option<String>,
     },
