@@ -62,7 +62,7 @@ pub struct Node<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub online: Option<bool>,
     pub machine_authorized: bool,
-    /// The recipient's own feature flags. Empty for peers.
+    /// The recipient's own feature flags, or the few that it may see of a peer.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub cap_map: BTreeMap<&'a str, Vec<serde_json::Value>>,
     #[serde(skip_serializing_if = "std::ops::Not::not")]

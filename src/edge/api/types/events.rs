@@ -35,7 +35,7 @@ pub struct AuditRecord {
 pub struct ChangeEvent {
     /// The last log index that this replica has applied.
     pub index: String,
-    /// Any of `cluster`, `login`, `node`, `policy`, `settings` and `user`. Empty in a keepalive event.
+    /// Any of `cluster`, `login`, `node`, `policy`, `service`, `settings` and `user`. Empty in a keepalive event.
     pub kinds: Vec<String>,
     /// The IDs of the changed nodes, or `null` if there are too many to list.
     pub nodes: Option<Vec<String>>,
