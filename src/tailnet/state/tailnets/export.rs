@@ -17,6 +17,8 @@ use std::sync::Arc;
 
 /// The maximum size of the uncompressed records. Must be the same on all replicas.
 const MAX_UNPACKED: u64 = 512 << 20;
+/// Far more than any log reaches, and low enough for a sum of such IDs to be exact in JSON.
+const MAX_ID: u64 = 1 << 50;
 
 /// A tailnet's records, as base64 of a compressed JSON list of hexadecimal keys and values.
 ///
@@ -37,6 +39,8 @@ pub enum ExportError {
     Record(#[from] LoadError),
     #[error("the records do not belong to one hosted tailnet")]
     NotOneTailnet,
+    #[error("its IDs are out of range, so it was edited or is damaged: export the tailnet again")]
+    IdOutOfRange,
     #[error("invalid domain: {0}")]
     Domain(#[from] DnsValueError),
     #[error("the tailnet already has the domain {0}: omit the domain, and set dns.base_domain afterward")]
@@ -105,6 +109,21 @@ impl std::fmt::Debug for PackedTailnet {
     }
 }
 
+/// Refuses an export whose next IDs would overflow, replace its own records, or belong to another tailnet.
+pub(super) fn check_ids(exported: &State) -> Result<(), ExportError> {
+    let (tables, base) = (&exported.tables, exported.tailnet_id().id_base());
+    let counters = tables.counters.get(&()).map(|counters| **counters).unwrap_or_default();
+    let is_own = |last: u64| (base..base + TailnetId::RANGE / 2).contains(&last);
+    let is_valid = is_own(counters.users)
+        && is_own(counters.nodes)
+        && exported.users().all(|user| user.id.0 <= counters.users)
+        && exported.nodes().all(|node| node.id.0 <= counters.nodes)
+        && [exported.index(), counters.serial_offset, last_history_id(exported)].iter().all(|id| *id < MAX_ID)
+        && tables.audit.iter().all(|(key, _)| key.1 < MAX_ID)
+        && tables.trash.keys().all(|key| key.1 < MAX_ID);
+    if is_valid { Ok(()) } else { Err(ExportError::IdOutOfRange) }
+}
+
 /// Returns an exported state without the rows of its former cluster, and with serial numbers that continue after its own.
 pub(super) fn detached(exported: &State, root: &Transaction) -> Result<State, LoadError> {
     let mut tables = exported.tables.clone();
@@ -112,6 +131,11 @@ pub(super) fn detached(exported: &State, root: &Transaction) -> Result<State, Lo
     // The import has an audit entry, whose ID must differ from that of the export's last command.
     let next = exported.index().saturating_add(root.has_current_rules().into());
     counters.serial_offset = counters.serial_offset.saturating_add(next.saturating_sub(root.index()));
+    if root.has_current_rules() {
+        // A tailnet that 0.4.0 moved to a younger cluster has IDs beyond its log index.
+        let next = last_history_id(exported).saturating_add(1);
+        counters.serial_offset = counters.serial_offset.max(next.saturating_sub(root.index()));
+    }
     table::CountersTable::set(&mut tables, (), Some(Arc::new(counters)));
     // The queue stays behind, so these invitations will not be sent.
     for invite in outbox::waiting(exported).filter_map(|email| exported.tables.user_invites.get(&email.message.key())) {
@@ -146,6 +170,12 @@ pub(super) fn rebased(exported: &State, root: &Transaction) -> Result<State, Loa
 /// Returns the length that the log must have for format 12 to import a tailnet's whole history.
 pub(super) fn history_length(exported: &State) -> u64 {
     history_ids(exported).len() as u64
+}
+
+/// Returns the highest ID that an audit entry or a deletion has, or that the log stream has passed.
+fn last_history_id(state: &State) -> u64 {
+    let streamed = state.log_stream().map(|stream| stream.progress.position);
+    history_ids(state).pop_last().max(streamed).unwrap_or_default()
 }
 
 fn history_ids(state: &State) -> BTreeSet<u64> {

@@ -43,6 +43,7 @@ impl Terms {
         if exported.command_format() > root.command_format() {
             return Err(ExportError::TooNew { export: exported.command_format(), cluster: root.command_format() });
         }
+        export::check_ids(exported)?;
         if !root.has_current_rules() && export::history_length(exported) > root.index() {
             return Err(ExportError::HistoryTooLong);
         }

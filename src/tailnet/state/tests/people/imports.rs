@@ -331,6 +331,40 @@ fn younger_cluster_keeps_the_whole_history() {
 }
 
 #[test]
+fn edited_export_is_refused_or_continues_after_its_own_ids() {
+    let mut old = World::new();
+    host(&mut old);
+    (0..20).for_each(|n| write_audited(&mut old, create_user(&format!("user{n}"))));
+    for (kind, field, number, is_valid) in [
+        ("clock", "index", 1, true),
+        ("clock", "index", u64::MAX, false),
+        ("counters", "serial_offset", 1 << 40, true),
+        ("counters", "serial_offset", u64::MAX, false),
+        ("counters", "users", ACME.id_base(), false),
+        ("counters", "nodes", 0, false),
+        ("counters", "nodes", TailnetId(ACME.0 + 1).id_base() - 1, false),
+        ("audit", "id", u64::MAX, false),
+    ] {
+        let rows = acme(&old).rows().map(|row| {
+            let mut value: serde_json::Value = serde_json::from_slice(&row.value.unwrap()).unwrap();
+            if Row::kind(&row.key) == kind {
+                value[field] = number.into();
+            }
+            (row.key, serde_json::to_vec(&value).unwrap())
+        });
+        let (edited, mut young) = (State::load(rows).unwrap(), World::new());
+        let terms = Terms { name: None, domain: None, quotas: Default::default() };
+        assert_eq!(terms.apply(&edited, &young.state).is_ok(), is_valid, "{kind}: {field} is {number}");
+        if is_valid {
+            young.now = old.now;
+            replace_with(&mut young, PackedTailnet::of(&edited));
+            write_audited(&mut young, create_user("carol"));
+            assert!(acme(&young).audit().is_sorted_by(|a, b| a.id > b.id), "{kind}: {field} is {number}");
+        }
+    }
+}
+
+#[test]
 fn operators_credential_needs_adoption_in_another_cluster() {
     let (mut old, mut young) = (with_admin_bob(COMMAND_FORMAT), World::new());
     let own = Credential::ApiKey(api_key(&mut old, None, "bob"), Role::Admin);
