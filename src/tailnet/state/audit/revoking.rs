@@ -21,7 +21,7 @@ const REVOKING: [&str; 16] = [
 ];
 
 /// The other actions that can take access away, depending on their values.
-const MAY_REVOKE: [&str; 30] = [
+const MAY_REVOKE: [&str; 31] = [
     "account.update",
     "app.update",
     "credential.adopt",
@@ -51,6 +51,7 @@ const MAY_REVOKE: [&str; 30] = [
     "user.review",
     "user.role",
     "user.uninvite",
+    "user.update",
     "webhook.update",
 ];
 

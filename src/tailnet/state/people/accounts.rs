@@ -28,9 +28,12 @@ pub struct Account {
     pub totp: Option<Totp>,
     pub passkeys: Vec<Passkey>,
     used_challenges: Vec<Challenge>,
+    /// When the user accepted the invitation. An import keeps the account from the later reset.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    created: Option<Time>,
     /// When the methods last changed. An import keeps the newer of two copies.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(super) changed: Option<Time>,
+    changed: Option<Time>,
 }
 
 /// An authenticator app.
@@ -134,7 +137,9 @@ impl AccountEdit {
         match self {
             Self::Create { invite, methods, session } => {
                 let user = invites::consume(txn, invite)?;
-                let detail = change(txn, user, Account { handle: invite.clone(), ..Account::default() }, methods)?;
+                let created = txn.has_current_rules().then(|| txn.now());
+                let account = Account { handle: invite.clone(), created, ..Account::default() };
+                let detail = change(txn, user, account, methods)?;
                 console::start(txn, session.clone(), None)?;
                 audited("account.create", &find(txn, user)?, detail)
             }
@@ -191,6 +196,31 @@ impl Proof {
 }
 
 impl Account {
+    /// Returns the newer of two copies of a user's account, without the one-time values that either has used.
+    pub(super) fn merged(&self, exported: &Self) -> Self {
+        // Whoever made a reset necessary can go on changing the methods in the other copy.
+        let is_outdated = if self.handle == exported.handle {
+            self.changed < exported.changed
+        } else {
+            self.created < exported.created
+        };
+        let (mut kept, other) = if is_outdated { (exported.clone(), self) } else { (self.clone(), exported) };
+        if let (Some(own), Some(other)) = (&mut kept.totp, &other.totp)
+            && own.secret == other.secret
+        {
+            own.last_step = own.last_step.max(other.last_step);
+            own.recovery_codes.retain(|code| other.recovery_codes.contains(code));
+        }
+        kept
+    }
+
+    /// Returns true if this copy of an account has used a recovery code that still works in the other.
+    pub(super) fn has_used_code_of(&self, other: &Self) -> bool {
+        self.totp.as_ref().zip(other.totp.as_ref()).is_some_and(|(own, other)| {
+            own.secret == other.secret && other.recovery_codes.iter().any(|code| !own.recovery_codes.contains(code))
+        })
+    }
+
     fn mark_changed(&mut self, txn: &Transaction) {
         self.changed = self.changed.max(txn.has_current_rules().then(|| txn.now()));
     }
@@ -316,6 +346,7 @@ pub(super) fn rewind(txn: &mut Transaction) {
     for (user, account) in txn.tables.accounts.clone().iter() {
         let mut account = Account::clone(account);
         account.totp.iter_mut().for_each(|totp| totp.last_step = totp.last_step.min(totp_step(txn.now()) + 1));
+        account.created = account.created.min(Some(txn.now()));
         account.changed = account.changed.min(Some(txn.now()));
         txn.put::<Accounts>(user, account);
     }

@@ -16,6 +16,9 @@ use crate::{AuditRecord, Outcome, Refused, Role, State, User, UserId, may_revoke
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+/// Marks the audit entry of an import that has kept revocations, whose own entries it has discarded.
+pub(crate) const KEPT_NOTE: &str = ", with later revocations";
+
 /// Returns true if `replaced` may have revocations that the export lacks. That is not so for the copy that a tailnet left
 /// behind when it moved, unless someone has changed people or credentials there since.
 pub(crate) fn may_be_missing(exported: &State, replaced: &State) -> bool {
@@ -26,17 +29,39 @@ pub(crate) fn may_be_missing(exported: &State, replaced: &State) -> bool {
             .take_while(|it| it.time == entry.time)
             .any(|it| it.action == entry.action && it.subject == entry.subject)
     };
-    exported.clock() <= replaced.clock() || !replaced.audit_of_actions(is_kept).next().is_none_or(is_exported)
+    let is_import = |action: &str| action == "tailnet.import";
+    let last = replaced
+        .audit_of_actions(|action| is_kept(action) || is_import(action))
+        .find(|entry| !is_import(&entry.action) || entry.detail.ends_with(KEPT_NOTE));
+    exported.clock() <= replaced.clock() || !last.is_none_or(is_exported) || has_used_secret_of(replaced, exported)
+}
+
+/// Returns true if `replaced` has used up an auth key or a recovery code that still works in the export.
+fn has_used_secret_of(replaced: &State, exported: &State) -> bool {
+    let mut used_keys = replaced.pre_auth_keys().filter(|key| key.used && !key.reusable);
+    used_keys.any(|key| exported.pre_auth_key(key.id).is_some_and(|it| it.prefix == key.prefix && !it.used))
+        || accounts::all(replaced)
+            .any(|(user, account)| accounts::get(exported, user.id).is_some_and(|it| account.has_used_code_of(it)))
 }
 
 /// Returns true for the revocations that [`keep`] repeats, except those that happen in every copy at a deadline.
 fn is_kept(action: &str) -> bool {
     const PEOPLE: [&str; 6] = ["access", "account", "invitation", "scim", "share", "user"];
-    const CREDENTIALS: [&str; 6] =
-        ["apikey", "apptoken", "credential", "federatedidentity", "oauthclient", "preauthkey"];
+    const CREDENTIALS: [&str; 9] = [
+        "apikey",
+        "apptoken",
+        "console",
+        "credential",
+        "federatedidentity",
+        "logstream",
+        "oauthclient",
+        "preauthkey",
+        "webhook",
+    ];
     let resource = action.split('.').next().unwrap_or_default();
     (PEOPLE.contains(&resource) || CREDENTIALS.contains(&resource))
-        && may_revoke(action)
+        // Creating an account uses up its invitation.
+        && (may_revoke(action) || action == "account.create")
         && !matches!(action, "access.expire" | "user.lapse")
 }
 
@@ -151,9 +176,10 @@ fn keep_sign_in_methods(
     latest: &User,
 ) -> Result<(), Refused> {
     match account {
-        // The export is from another copy of the tailnet, where the user has changed them later.
-        Some(account) if accounts::get(txn, latest.id).is_some_and(|imported| imported.changed > account.changed) => {}
-        Some(account) => txn.put::<Accounts>(latest.id, account.clone()),
+        Some(account) => {
+            let kept = accounts::get(txn, latest.id).map_or_else(|| account.clone(), |it| account.merged(it));
+            txn.put::<Accounts>(latest.id, kept);
+        }
         None => txn.delete::<Accounts>(&latest.id),
     }
     if latest.provider_id.is_empty() {

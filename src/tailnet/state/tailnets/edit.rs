@@ -252,7 +252,8 @@ fn import(
     if existing.is_some() && !replace {
         return Err(TailnetConflict::AlreadyImported(label(root, id)).into());
     }
-    let keeps_revocations = existing.as_ref().is_some_and(|replaced| revocations::may_be_missing(&exported, replaced));
+    let keeps_revocations = root.has_current_rules()
+        && existing.as_ref().is_some_and(|replaced| revocations::may_be_missing(&exported, replaced));
     let has_reused_name = login_names::is_reused(root, id, &name)?;
     remove(root, id);
     check_room(root)?;
@@ -290,7 +291,8 @@ fn import(
         txn.touch_all_nodes();
         restoration::begin(txn, replica, "an export")?;
         existing.iter().for_each(|replaced| restoration::strand(txn, replaced));
-        record(txn, &tailnet, "tailnet.import", &format!("data as of {data_time}"));
+        let note = if keeps_revocations { revocations::KEPT_NOTE } else { "" };
+        record(txn, &tailnet, "tailnet.import", &format!("data as of {data_time}{note}"));
         Ok(Done::Nothing)
     })?;
     if let Some(replaced) = existing {

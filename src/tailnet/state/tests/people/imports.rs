@@ -5,7 +5,7 @@ use super::unknown_creators::{
 };
 use super::*;
 use crate::lifecycle::{ACME, acme, host, write};
-use quorumscale_state::people::accounts::{AccountEdit, MethodChange};
+use quorumscale_state::people::accounts::{AccountEdit, MethodChange, Proof, SecondFactor, Totp};
 use quorumscale_state::tailnets::transfer::Terms;
 use quorumscale_state::tailnets::{PackedTailnet, TailnetEdit};
 
@@ -146,11 +146,8 @@ fn account(edit: AccountEdit) -> Command {
     Command::People(PeopleEdit::Account(edit.into()))
 }
 
-/// Adds an admin with a password to the hosted tailnet.
-fn add_admin(world: &mut World, name: &str) -> UserId {
-    write(world, ACME, super::under_notice::invitation(name, None, false)).unwrap();
-    let user = acme(world).user_by_name(name).unwrap().id;
-    let session = ConsoleSession {
+fn session(world: &World, user: UserId, name: &str) -> ConsoleSession {
+    ConsoleSession {
         id: name.into(),
         hash: SecretHash::of("secret"),
         kind: ConsoleSessionKind::Member(user),
@@ -159,7 +156,14 @@ fn add_admin(world: &mut World, name: &str) -> UserId {
         created: world.now,
         expires: world.now + Duration::from_secs(HOUR),
         issuer: None,
-    };
+    }
+}
+
+/// Adds an admin with a password to the hosted tailnet.
+fn add_admin(world: &mut World, name: &str) -> UserId {
+    write(world, ACME, super::under_notice::invitation(name, None, false)).unwrap();
+    let user = acme(world).user_by_name(name).unwrap().id;
+    let session = session(world, user, name);
     let create = AccountEdit::Create { invite: name.into(), methods: set_password("old"), session };
     for command in [account(create), set_access(user, Role::Admin)] {
         write(world, ACME, command).unwrap();
@@ -287,6 +291,71 @@ fn newer_export_keeps_only_the_revocations_that_it_has_not_seen() {
         let expected = if is_diverged { vec!["carol: disabled", "dan: disabled"] } else { Vec::new() };
         assert_eq!(revocations::held_back(acme(&away), acme(&home)), expected);
     }
+}
+
+/// Returns two copies of a tailnet, and its admin Carol, who has the recovery codes `a` and `b`.
+fn two_copies() -> ([World; 2], UserId) {
+    let (mut home, mut away) = (World::new(), World::new());
+    host(&mut home);
+    let [user, _] = ["carol", "dan"].map(|name| add_admin(&mut home, name));
+    let totp = Totp { secret: "app".into(), last_step: 0, recovery_codes: ["a", "b"].map(SecretHash::of).into() };
+    let change = AccountEdit::Change { user, changes: vec![MethodChange::SetTotp(totp)], session: String::new() };
+    write(&mut home, ACME, account(change)).unwrap();
+    away.now = home.now;
+    replace_with(&mut away, PackedTailnet::of(acme(&home)));
+    ([home, away], user)
+}
+
+/// Replaces the first copy with the second, which gets the last write.
+fn reunite([mut home, mut away]: [World; 2]) -> World {
+    away.now = away.now.max(home.now);
+    write_audited(&mut away, create_user("frank"));
+    home.now = away.now;
+    replace_with(&mut home, PackedTailnet::of(acme(&away)));
+    home
+}
+
+#[test]
+fn recovery_code_that_either_copy_has_used_stays_used() {
+    let (mut copies, user) = two_copies();
+    for (world, code) in copies.iter_mut().zip(["a", "b"]) {
+        let factor = SecondFactor::RecoveryCode(SecretHash::of(code));
+        let proof = Proof::Password { stored: SecretHash::of("old"), factor, buckets: Vec::new() };
+        let session = session(world, user, code);
+        write_audited(world, account(AccountEdit::SignIn { user, proof, session }));
+    }
+    let world = reunite(copies);
+    assert!(accounts::get(acme(&world), user).unwrap().totp.as_ref().unwrap().recovery_codes.is_empty());
+}
+
+#[test]
+fn reset_in_either_copy_outranks_a_later_change_in_the_other() {
+    for (reset, other) in [(0, 1), (1, 0)] {
+        let (mut copies, user) = two_copies();
+        let (id, name, (secret, email)) = ("again".into(), "carol".into(), Default::default());
+        let invites = vec![NewInvite { id, secret, name, email, role: None, resets: true, is_guest: false }];
+        let session = session(&copies[reset], user, "again");
+        for command in [
+            Command::People(PeopleEdit::Invite(InviteEdit::Create { inviter: None, invites })),
+            account(AccountEdit::Create { invite: "again".into(), methods: set_password("reset"), session }),
+        ] {
+            write_audited(&mut copies[reset], command);
+        }
+        copies[other].wait(HOUR);
+        let change = AccountEdit::Change { user, changes: set_password("intruder"), session: String::new() };
+        write_audited(&mut copies[other], account(change));
+        let world = reunite(copies);
+        assert_eq!(accounts::get(acme(&world), user).unwrap().password.as_deref(), Some("reset"), "copy {reset}");
+    }
+}
+
+#[test]
+fn revocation_that_a_rollback_has_kept_survives_a_newer_export() {
+    let ([mut home, away], user) = two_copies();
+    let older = PackedTailnet::of(acme(&home));
+    write_audited(&mut home, disable(user, true));
+    replace_with(&mut home, older);
+    assert!(acme(&reunite([home, away])).user(user).unwrap().is_disabled());
 }
 
 #[test]
