@@ -191,9 +191,9 @@ fn users_destroy_asks_for_confirmation() {
 #[test]
 fn taking_a_users_rights_names_the_suspended_credentials() {
     let orphans = r#"{"orphans":[
-        {"id":"mail-server:smtp","name":"mail.example.com","reason":"bob has no access","worksUntil":null},
-        {"id":"webhook:1","name":"example.com","reason":"user 9 was deleted","worksUntil":"2030-01-01T00:00:00Z"},
-        {"id":"auth-key:7","name":"ci","reason":"bob has no access","worksUntil":null}]}"#;
+        {"id":"mail-server:smtp","name":"mail.example.com","nodes":{},"reason":"bob has no access","worksUntil":null},
+        {"id":"webhook:1","name":"example.com","nodes":{},"reason":"user 9 was deleted","worksUntil":"2030-01-01T00:00:00Z"},
+        {"id":"auth-key:7","name":"ci","nodes":{},"reason":"bob has no access","worksUntil":null}]}"#;
     let fake = Fake::new(move |received| match received.line.as_str() {
         "GET /api/v1/orphans" => (200, orphans.into()),
         line if line.starts_with("GET /api/v1/user?") => (200, format!(r#"{{"users":[{BOB}]}}"#)),

@@ -5,27 +5,42 @@ use crate::error::OperationError;
 use crate::secret::SecretWrite;
 use crate::{Options, api_keys, auth_keys, oauth_clients, scim};
 use quorumscale_cluster::WriteContext;
-use quorumscale_state::SecretHash;
 use quorumscale_state::people::PeopleEdit;
 use quorumscale_state::people::assets::AssetId;
+use quorumscale_state::people::notice_expiry::LimitedNodes;
 use quorumscale_state::people::suspension::Adoption;
+use quorumscale_state::{NodeId, SecretHash};
 use quorumscale_webhooks::secrets::signing_secret;
+use std::collections::BTreeSet;
 
-/// Returns the new secret. A federated identity has none.
-pub async fn adopt(options: &Options, ctx: WriteContext, credential: &str) -> Result<Option<String>, OperationError> {
+/// Returns the new secret. A federated identity has none. `nodes` is required if the credential has added nodes
+/// during its notice.
+pub async fn adopt(
+    options: &Options,
+    ctx: WriteContext,
+    credential: &str,
+    nodes: Option<BTreeSet<NodeId>>,
+) -> Result<Option<String>, OperationError> {
     let id = AssetId::credential(credential).ok_or_else(|| {
         OperationError::not_found(format!(
             "{credential:?} is not a credential: use an ID from \"quorumscale users orphans\", such as auth-key:7"
         ))
     })?;
+    let view = options.cluster.linearizable().await?;
+    if nodes.is_none() && !LimitedNodes::of(&view).through(&id).is_empty() {
+        return Err(OperationError::conflict(format!(
+            "{credential} has given access to nodes during its notice: run \"quorumscale users adopt {credential}\" to \
+             check them, or list the ones to keep in nodeIds"
+        )));
+    }
     if let AssetId::FederatedIdentity(id) = &id {
-        let view = options.cluster.linearizable().await?;
         view.federated_identity(id).map_or(Ok(()), |identity| oauth_clients::check_owner(&identity.trust))?;
     }
     let mut write = SecretWrite::new(options, ctx);
     let prefix = |write: &SecretWrite| write.secret("prefix")[..12].to_owned();
     let hashed = if matches!(id, AssetId::ScimToken(_)) { scim::token(&write) } else { write.secret("key") };
-    let adoption = Adoption { credential: credential.into(), prefix: prefix(&write), hash: SecretHash::of(&hashed) };
+    let (hash, nodes) = (SecretHash::of(&hashed), nodes.unwrap_or_default());
+    let adoption = Adoption { credential: credential.into(), prefix: prefix(&write), hash, nodes };
     write.commit("adopting the credential", credential, PeopleEdit::Adopt(adoption)).await?;
     let key = |start: &str, prefix: &str| Some(format!("{start}{prefix}-{}", write.secret("key")));
     Ok(match id {

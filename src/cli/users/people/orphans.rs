@@ -14,7 +14,7 @@ pub(super) async fn list(context: &mut Context<'_>) -> Result<(), Error> {
         return context.show("No credentials need to be adopted.", &orphans);
     }
     let mut table = Table::new(&["ID", "Name", "Reason", "Status"]);
-    for Orphan { id, name, reason, works_until } in &orphans {
+    for Orphan { id, name, reason, works_until, .. } in &orphans {
         let status = match works_until {
             Some(time) => Cell::colored(format!("works until {}", go_format::table_time(time)), Color::Yellow),
             None => Cell::good("suspended", false),
@@ -47,7 +47,17 @@ async fn fetch(context: &mut Context<'_>) -> Result<Orphans, Error> {
 }
 
 pub(super) async fn adopt(context: &mut Context<'_>, id: &str) -> Result<(), Error> {
-    let body = json!({ "id": id });
+    let mut body = json!({ "id": id });
+    // Without the list, the server refuses to adopt a credential that has nodes.
+    let orphans = fetch(context).await.map(|it| it.orphans).unwrap_or_default();
+    if let Some(Orphan { nodes, .. }) = orphans.iter().find(|it| it.id == id && !it.nodes.is_empty()) {
+        context.eprintln("It has given access to these nodes during its notice. Delete any that you don't recognize.");
+        for (id, name) in nodes {
+            context.eprintln(&sanitize(&format!("  {name} (ID {id})")));
+        }
+        context.require_confirmation("Adopt it, and keep these nodes beyond its deadline?")?;
+        body["nodeIds"] = nodes.keys().cloned().collect();
+    }
     let adopted: Adopted = context.client()?.send("adopting the credential", V1::adoptCredential, &body).await?;
     let Some(secret) = &adopted.secret else { return context.show("Credential adopted", &adopted) };
     context.show(secret, &adopted)?;

@@ -104,6 +104,7 @@ pub(super) fn identities(state: &State, issuer: (ApiKeyId, Role)) -> Vec<Envelop
             credential: format!("api-key:{}", created.id),
             prefix: "ad0b7ed00001".into(),
             hash: quorumscale_state::SecretHash::of("adopted"),
+            nodes: Default::default(),
         })),
         edit(PeopleEdit::RevokeChain(created.id)),
     ]

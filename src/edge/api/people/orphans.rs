@@ -4,17 +4,22 @@ use crate::Options;
 use crate::rest::body::Body;
 use crate::rest::json::Json;
 use crate::rest::operation::Operation;
-use crate::rest::request::ReadState;
+use crate::rest::request::{self, ReadState};
 use crate::route::operation;
 use axum::extract::State;
-use quorumscale_admin::adoption;
 use quorumscale_admin::error::OperationError;
+use quorumscale_admin::{adoption, formats};
 use quorumscale_cluster::WriteContext;
+use quorumscale_state::NodeId;
 use quorumscale_state::people::assets::AssetId;
+use quorumscale_state::people::notice_expiry::LimitedNodes;
 use quorumscale_state::people::suspension;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+
+const MAX_KEPT_NODES: usize = 10_000;
 
 pub(crate) fn operations() -> Vec<Operation> {
     vec![
@@ -28,7 +33,7 @@ pub(crate) fn operations() -> Vec<Operation> {
         )
         .audits(&["credential.adopt"])
         .description("This also works for a credential that is not suspended yet.")
-        .errors(&[404]),
+        .errors(&[404, 409]),
     ]
 }
 
@@ -47,12 +52,19 @@ pub struct Orphan {
     pub reason: String,
     /// When it will be suspended, or `null` if it already is.
     pub works_until: Option<String>,
+    /// The names of the nodes that it has given access during its notice, by ID. They expire when it is suspended.
+    pub nodes: BTreeMap<String, String>,
 }
 
 #[derive(Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
 struct AdoptCredential {
     /// The kind and ID, such as `auth-key:7`.
     id: String,
+    /// Those of the credential's `nodes` that get their normal key expiry back. Required if it has any.
+    #[serde(default)]
+    #[schemars(with = "Option<Vec<formats::Id>>", length(max = MAX_KEPT_NODES))]
+    node_ids: Option<Vec<String>>,
 }
 
 #[derive(Deserialize, JsonSchema, Serialize)]
@@ -62,12 +74,15 @@ pub struct Adopted {
 }
 
 async fn list(ReadState(view): ReadState) -> Json<Orphans> {
+    let limited = LimitedNodes::of(&view);
+    let named = |id: NodeId| Some((id.to_string(), view.node(id)?.given_name.clone()));
     let render = |suspension::Orphan { asset, reason, works_until }| {
         // Its rules take the place of a secret, so the admin has to check them.
         let identity = if let AssetId::FederatedIdentity(id) = &asset.id { view.federated_identity(id) } else { None };
         let rules = identity.map(|it| format!(", which admits {} from {}", it.trust.subject, it.trust.issuer));
+        let nodes = limited.through(&asset.id).into_iter().filter_map(named).collect();
         let (id, name) = (asset.id.to_string(), asset.name + &rules.unwrap_or_default());
-        Orphan { id, name, reason, works_until: works_until.map(|time| time.to_string()) }
+        Orphan { id, name, reason, works_until: works_until.map(|time| time.to_string()), nodes }
     };
     Json(Orphans { orphans: suspension::orphans(&view).into_iter().map(render).collect() })
 }
@@ -75,7 +90,14 @@ async fn list(ReadState(view): ReadState) -> Json<Orphans> {
 async fn adopt(
     State(options): State<Arc<Options>>,
     ctx: WriteContext,
-    Body(AdoptCredential { id }): Body<AdoptCredential>,
+    Body(AdoptCredential { id, node_ids }): Body<AdoptCredential>,
 ) -> Result<Json<Adopted>, OperationError> {
-    Ok(Json(Adopted { secret: adoption::adopt(&options, ctx, &id).await? }))
+    let parse = |ids: Vec<String>| -> Result<BTreeSet<NodeId>, OperationError> {
+        if ids.len() > MAX_KEPT_NODES {
+            return Err(OperationError::bad_request(format!("nodeIds can list at most {MAX_KEPT_NODES} nodes")));
+        }
+        ids.iter().map(|text| request::id("invalid node id", text)).collect()
+    };
+    let nodes = node_ids.map(parse).transpose()?;
+    Ok(Json(Adopted { secret: adoption::adopt(&options, ctx, &id, nodes).await? }))
 }

@@ -79,7 +79,17 @@ async fn key_under_notice_gives_no_lasting_access() {
         let response = key.call(&network, method, path, body).await;
         assert!(response.status == 409 && response.text.contains("users orphans"), "{path}: {}", response.text);
     }
-    key.ok(&network, "POST", "/preauthkey", json!({"aclTags": ["tag:db"]})).await;
+    let created = key.ok(&network, "POST", "/preauthkey", json!({"aclTags": ["tag:db"]})).await;
+    world.log_in(1, &text(&created, "/preAuthKey/key")).await.unwrap();
+
+    let listed = world.ok("GET", "/orphans", Value::Null).await;
+    let orphan =
+        listed["orphans"].as_array().unwrap().iter().find(|it| text(it, "/id").starts_with("api-key:")).unwrap();
+    assert!(orphan["nodes"]["1"].is_string(), "{listed}");
+    let unchecked = world.call("POST", "/orphans/adopt", json!({"id": orphan["id"]})).await;
+    assert!(unchecked.status == 409 && unchecked.text.contains("nodeIds"), "{}", unchecked.text);
+    world.ok("POST", "/orphans/adopt", json!({"id": orphan["id"], "nodeIds": ["1"]})).await;
+    assert!(world.cluster.view().nodes().all(|node| node.expiry.is_none()));
 }
 
 #[tokio::test]

@@ -123,6 +123,7 @@ export interface components {
     };
     AdoptCredentialRequestBody: {
       id: string;
+      nodeIds?: (string | number)[] | null;
     };
     Adopted: {
       secret: string | null;
@@ -1402,6 +1403,9 @@ export interface components {
     Orphan: {
       id: string;
       name: string;
+      nodes: {
+        [key: string]: string;
+      };
       reason: string;
       worksUntil: string | null;
     };

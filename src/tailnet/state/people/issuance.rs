@@ -7,7 +7,8 @@
 use super::assets::AssetId;
 use super::notice::{self, Notice};
 use super::{
-    Person, admission, assets, chain, directory, edit_person, operators, person, suspension, unknown_creators,
+    Person, admission, assets, chain, directory, edit_person, notice_expiry, operators, person, suspension,
+    unknown_creators,
 };
 use crate::apply::Transaction;
 use crate::credential::console;
@@ -342,7 +343,11 @@ pub(crate) fn reconcile(txn: &mut Transaction, command: Option<&Command>) -> Res
         }
         for id in reissued(txn) {
             let mut own = of(txn, &id).cloned().unwrap_or_default();
+            let had_notice = own.notice.is_some();
             notice::follow_trust(txn, &id, &mut own);
+            if had_notice && own.notice.is_none() {
+                notice_expiry::keep_deadline(txn, &id, &BTreeSet::new())?;
+            }
             let issuance = own.shared_with(Issuance::by_caller(txn).0);
             store(txn, &id, issuance);
         }

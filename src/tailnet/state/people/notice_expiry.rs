@@ -5,9 +5,9 @@ use super::issuance::Issuance;
 use crate::apply::Transaction;
 use crate::node::apply::set_expiry;
 use crate::table::Issuances;
-use crate::{Expiry, NodeId, Refused, Role, Time};
+use crate::{Expiry, NodeId, Refused, Role, State, Time};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The rows of the credentials that gave a node access together. Ending the notice of any of them confirms that access.
 pub(super) type Grant = BTreeSet<String>;
@@ -18,6 +18,36 @@ pub struct NoticeExpiry {
     /// The expiry that the node would otherwise have.
     pub(crate) normal: Option<Time>,
     pub(super) unconfirmed: BTreeSet<Grant>,
+}
+
+/// The nodes that expire early, by the credentials that gave them access.
+pub struct LimitedNodes(BTreeMap<String, BTreeSet<NodeId>>);
+
+impl LimitedNodes {
+    pub fn of(state: &State) -> Self {
+        let mut by_row = BTreeMap::<String, BTreeSet<NodeId>>::new();
+        for node in state.nodes().filter(|node| !node.is_expired(state.clock())) {
+            for row in node.notice_expiry.iter().flat_map(|limit| limit.unconfirmed.iter().flatten()) {
+                by_row.entry(row.clone()).or_default().insert(node.id);
+            }
+        }
+        Self(by_row)
+    }
+
+    /// Returns the nodes that an admin has to check before adopting a credential.
+    pub fn through(&self, credential: &AssetId) -> BTreeSet<NodeId> {
+        self.0.get(&credential.row()).cloned().unwrap_or_default()
+    }
+}
+
+/// Makes the deadline final for the nodes of a credential that no admin has checked. An intruder may have added them.
+pub(super) fn keep_deadline(
+    txn: &mut Transaction,
+    credential: &AssetId,
+    checked: &BTreeSet<NodeId>,
+) -> Result<(), Refused> {
+    let nodes = LimitedNodes::of(txn).through(credential);
+    nodes.difference(checked).try_for_each(|id| txn.edit_node(*id, |node| node.notice_expiry = None))
 }
 
 /// Follows the notices that this command has ended, and returns the nodes whose expiry it has restored. A node that

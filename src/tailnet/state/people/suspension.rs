@@ -12,7 +12,8 @@ use crate::apply::{Edited, Transaction};
 use crate::credential::console;
 use crate::table::{ApiKeys, Directories, FederatedIdentities, Handover, OauthClients, PreAuthKeys, Users, Webhooks};
 use crate::{
-    Done, Expiry, Missing, Node, Owner, Refused, Role, SecretHash, State, Time, User, UserConflict, UserId, node,
+    Done, Expiry, Missing, Node, NodeId, Owner, Refused, Role, SecretHash, State, Time, User, UserConflict, UserId,
+    node,
 };
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -36,6 +37,9 @@ pub struct Adoption {
     /// The new prefix of an API key or auth key.
     pub prefix: String,
     pub hash: SecretHash,
+    /// The nodes that the caller has checked. The credential's other nodes still expire at its deadline.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub nodes: BTreeSet<NodeId>,
 }
 
 /// Returns the people behind a credential who have since lost the right to create it.
@@ -222,6 +226,7 @@ impl Adoption {
         if let AssetId::AuthKey(key) = &id {
             crate::login::revoked::disregard(txn, *key);
         }
+        notice_expiry::keep_deadline(txn, &id, &self.nodes)?;
         let kept = notice_expiry::lift(txn)?;
         let detail = txn.names(kept.iter(), kept.len()).map(|names| format!("restored the key expiry of {names}"));
         Ok(Edited::audited(Done::Nothing, "credential.adopt", &self.credential, detail.unwrap_or_default()))

@@ -125,8 +125,12 @@ fn revocation_before_the_upgrade_or_a_new_secret_does_not_stop_a_fleet() {
         let mut secret = "fleet";
         if format == COMMAND_FORMAT {
             secret = "new";
-            let adoption =
-                Adoption { credential: "auth-key:1".into(), prefix: secret.into(), hash: SecretHash::of(secret) };
+            let adoption = Adoption {
+                credential: "auth-key:1".into(),
+                prefix: secret.into(),
+                hash: SecretHash::of(secret),
+                nodes: Default::default(),
+            };
             world.edit(Command::People(PeopleEdit::Adopt(adoption))).unwrap();
         }
         world.ok(Command::DeleteNode { id: ids[0] });

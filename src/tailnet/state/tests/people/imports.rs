@@ -40,7 +40,7 @@ fn older_export_brings_back_no_secret_from_the_socket_without_notice() {
         |world| _ = write(world, ACME, Command::DeleteApiKey { id: ApiKeyId(1) }).unwrap(),
         |world| {
             let (credential, prefix, hash) = ("api-key:1".into(), "new".into(), SecretHash::of("new"));
-            let adoption = suspension::Adoption { credential, prefix, hash };
+            let adoption = suspension::Adoption { credential, prefix, hash, nodes: Default::default() };
             write(world, ACME, Command::People(PeopleEdit::Adopt(adoption))).unwrap();
         },
         |world| {
@@ -69,7 +69,7 @@ fn older_export_brings_back_no_secret_from_the_socket_without_notice() {
 
 fn adopt_hosted(credential: &str) -> Command {
     let (credential, prefix, hash) = (credential.into(), "new".into(), SecretHash::of("new"));
-    Command::People(PeopleEdit::Adopt(suspension::Adoption { credential, prefix, hash }))
+    Command::People(PeopleEdit::Adopt(suspension::Adoption { credential, prefix, hash, nodes: Default::default() }))
 }
 
 #[test]

@@ -223,7 +223,15 @@ fn client_works(world: &World, client: &str) -> bool {
 
 fn adopt(world: &mut World, credential: &str) -> Outcome {
     let (prefix, hash) = (format!("new{}", world.state.index()), SecretHash::of("new"));
-    edit(world, PeopleEdit::Adopt(suspension::Adoption { credential: credential.into(), prefix, hash }))
+    edit(
+        world,
+        PeopleEdit::Adopt(suspension::Adoption {
+            credential: credential.into(),
+            prefix,
+            hash,
+            nodes: Default::default(),
+        }),
+    )
 }
 
 fn works(world: &World, key: ApiKeyId) -> bool {

@@ -125,7 +125,8 @@ fn automation_keeps_running_and_its_credentials_share_the_deadline() {
     world.ok(policy("{}"));
     world.ok(disable(BOB, true));
     let (prefix, hash) = ("adopted".to_owned(), SecretHash::of("new"));
-    let adoption = suspension::Adoption { credential: format!("api-key:{alices}"), prefix, hash };
+    let adoption =
+        suspension::Adoption { credential: format!("api-key:{alices}"), prefix, hash, nodes: Default::default() };
     for command in [
         policy("{}"),
         create_user("dan"),
@@ -187,19 +188,23 @@ fn nodes_that_join_during_the_notice_expire_with_it() {
 
 #[test]
 fn end_of_the_notice_restores_only_the_expiries_that_it_shortened() {
-    let adoptions = |ids: &[&str]| -> Vec<Command> {
+    let adoptions_checking = |ids: &[&str], last_node: u64| -> Vec<Command> {
         let adoption = |id: &&str| {
             let (credential, prefix) = ((*id).to_owned(), format!("new-{id}"));
-            Command::People(PeopleEdit::Adopt(suspension::Adoption { credential, prefix, hash: SecretHash::of("new") }))
+            let (hash, nodes) = (SecretHash::of("new"), (1..=last_node).map(NodeId).collect());
+            Command::People(PeopleEdit::Adopt(suspension::Adoption { credential, prefix, hash, nodes }))
         };
         ids.iter().map(adoption).collect()
     };
+    let adoptions = |ids: &[&str]| adoptions_checking(ids, 5);
     // The nodes joined with the old key, with the new one, as Carol's, and with the old key before they got a route.
     for (commands, restored) in [
         (adoptions(&["auth-key:1"]), [true, false, false, false]),
         (adoptions(&["auth-key:2"]), [false, true, false, false]),
         (adoptions(&["api-key:1"]), [false, true, true, false]),
         (adoptions(&["api-key:1", "auth-key:1"]), [true; 4]),
+        (adoptions_checking(&["api-key:1", "auth-key:1"], 2), [true, true, false, false]),
+        ([adoptions_checking(&["auth-key:1"], 0), vec![disable(BOB, false)]].concat(), [false, true, true, false]),
         (vec![disable(BOB, false)], [true; 4]),
         (vec![Command::DeleteApiKey { id: ApiKeyId(1) }], [false; 4]),
     ] {
