@@ -2,6 +2,8 @@
 //! yaml.v3.
 
 use serde_json::Value;
+use std::borrow::Cow;
+use std::iter::repeat_n;
 
 /// Converts JSON, so that most of the work is compiled here, and not with a caller that is optimized for build time.
 pub fn from_json(json: &[u8]) -> serde_json::Result<String> {
@@ -26,9 +28,9 @@ fn entries(map: &serde_json::Map<String, Value>, indent: usize, text: &mut Strin
     for (i, (key, value)) in map.iter().enumerate() {
         // The first key of a map in a list is on the same line as the dash.
         if i > 0 || !text.ends_with("- ") {
-            text.push_str(&" ".repeat(indent));
+            text.extend(repeat_n(' ', indent));
         }
-        text.push_str(&inline(&Value::String(key.to_lowercase())));
+        text.push_str(&string(&key.to_lowercase()));
         text.push(':');
         nested(value, next_level(indent), text);
     }
@@ -37,7 +39,7 @@ fn entries(map: &serde_json::Map<String, Value>, indent: usize, text: &mut Strin
 fn items(list: &[Value], indent: usize, text: &mut String) {
     for (i, value) in list.iter().enumerate() {
         if i > 0 || !text.ends_with("- ") {
-            text.push_str(&" ".repeat(indent));
+            text.extend(repeat_n(' ', indent));
         }
         text.push_str("- ");
         match value {
@@ -74,27 +76,27 @@ fn next_level(indent: usize) -> usize {
     (indent + 4) / 4 * 4
 }
 
-fn inline(value: &Value) -> String {
+fn inline(value: &Value) -> Cow<'_, str> {
     match value {
         Value::Null => "null".into(),
         Value::Array(_) => "[]".into(),
         Value::Object(_) => "{}".into(),
         Value::String(text) => string(text),
-        other => other.to_string(),
+        other => other.to_string().into(),
     }
 }
 
 /// Renders a string, quoting it if it would otherwise parse as another type.
-fn string(text: &str) -> String {
+fn string(text: &str) -> Cow<'_, str> {
     if is_time(text) {
         return text.into();
     }
     let control = text.chars().any(|c| crate::terminal_text::is_unsafe(c) || c == '\u{feff}');
     if text.is_empty() || control || is_ambiguous(text) {
-        return serde_json::to_string(text).unwrap_or_default();
+        return serde_json::to_string(text).unwrap_or_default().into();
     }
     if needs_quotes(text) {
-        return format!("'{}'", text.replace('\'', "''"));
+        return format!("'{}'", text.replace('\'', "''")).into();
     }
     text.into()
 }
@@ -108,7 +110,8 @@ fn is_time(text: &str) -> bool {
 fn is_ambiguous(text: &str) -> bool {
     let lower = text.to_ascii_lowercase();
     let words = ["null", "~", "true", "false", "yes", "no", "on", "off", "y", "n", ".inf", "-.inf", "+.inf", ".nan"];
-    let is_number = lower.replace('_', "").parse::<f64>().is_ok() && lower.bytes().any(|b| b.is_ascii_digit());
+    let is_number = lower.bytes().all(|b| b.is_ascii_digit() || b"+-._e".contains(&b))
+        && lower.replace('_', "").parse::<f64>().is_ok();
     let has_base = ["0x", "0o", "0b", "-0x", "-0o", "-0b"].iter().any(|prefix| lower.starts_with(prefix));
     let is_date = lower.len() == 10 && lower.parse::<jiff::civil::Date>().is_ok();
     let is_merge = matches!(text, "<<" | "=");
