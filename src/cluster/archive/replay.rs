@@ -58,7 +58,8 @@ impl Records for Hashes {
 impl<R: Records> Replay<R> {
     pub fn start(content: &[u8], path: &Path, key: &EncryptionKey, position: Position) -> Result<Self, BackupError> {
         let (mut records, mut hash) = (R::default(), StateHash::default());
-        let base = file::decode(content, path, key, |key, value| records.set(key, Some(value), &mut hash))?;
+        let base =
+            file::decode(content, path, key, |key, value| records.set(key.to_vec(), Some(value.to_vec()), &mut hash))?;
         Ok(Self { base, records, hash, position })
     }
 

@@ -5,6 +5,7 @@
 use super::Kind;
 use crate::integrity::record_hasher::RecordHasher;
 use crate::wire;
+use bytes::Bytes;
 use prost::Message;
 use quorumscale_state::State;
 use quorumscale_util::sensitive::Sensitive;
@@ -112,7 +113,7 @@ pub fn write(out: impl Write, manifest: &Manifest, state: &State) -> io::Result<
 
 /// Reads the whole archive, calls `each` with every record, and checks that nothing is missing or
 /// changed.
-pub fn read(input: impl Read, mut each: impl FnMut(Vec<u8>, Vec<u8>)) -> Result<(Manifest, Totals), ArchiveError> {
+pub fn read(input: impl Read, mut each: impl FnMut(&[u8], &[u8])) -> Result<(Manifest, Totals), ArchiveError> {
     let damaged = |reason: &str| ArchiveError::Damaged(reason.into());
     let mut input = BufReader::with_capacity(BUFFER, zstd::Decoder::new(input)?);
     let manifest = next(&mut input)?.ok_or_else(|| damaged("its manifest is missing"))?;
@@ -125,10 +126,13 @@ pub fn read(input: impl Read, mut each: impl FnMut(Vec<u8>, Vec<u8>)) -> Result<
         return Err(ArchiveError::NewerRelease(manifest.release));
     }
     let mut hasher = RecordHasher::new(manifest.command_format);
+    let mut row = wire::SnapshotRow::default();
     while let Some(bytes) = next(&mut input)? {
-        let row = wire::SnapshotRow::decode(bytes.as_slice()).map_err(|_| damaged("a record is malformed"))?;
+        row.clear();
+        // Decoding from a slice would copy each field twice.
+        row.merge(Bytes::from(bytes)).map_err(|_| damaged("a record is malformed"))?;
         hasher.add(&row.key, &row.value);
-        each(row.key, row.value);
+        each(&row.key, &row.value);
     }
     let expected = next(&mut input)?.ok_or_else(|| damaged("its trailer is missing"))?;
     let expected: Totals = serde_json::from_slice(&expected).map_err(|_| damaged("its trailer is malformed"))?;

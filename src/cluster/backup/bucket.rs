@@ -130,7 +130,7 @@ where
     let decoder = boxed::spawn_blocking(move || {
         let mut records = R::default();
         let input = Download { parts, current: Bytes::new() };
-        let decoded = file::decode(input, &name, &key, |key, value| records.extend([(key, value)]))?;
+        let decoded = file::decode(input, &name, &key, |key, value| records.extend([(key.to_vec(), value.to_vec())]))?;
         Ok((decoded, records))
     });
     // The decoder sees a failed download as a truncated file, so report the download error first.

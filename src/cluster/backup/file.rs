@@ -110,7 +110,7 @@ pub struct Decoded {
 pub fn read(
     path: &Path,
     encryption_key: &EncryptionKey,
-    each: impl FnMut(Vec<u8>, Vec<u8>),
+    each: impl FnMut(&[u8], &[u8]),
 ) -> Result<Decoded, BackupError> {
     let file = File::open(path).map_err(|source| BackupError::Io { path: path.to_owned(), source })?;
     decode(file, path, encryption_key, each)
@@ -122,7 +122,7 @@ pub fn decode(
     input: impl Read,
     path: &Path,
     encryption_key: &EncryptionKey,
-    each: impl FnMut(Vec<u8>, Vec<u8>),
+    each: impl FnMut(&[u8], &[u8]),
 ) -> Result<Decoded, BackupError> {
     let damaged = |reason: String| BackupError::Damaged { path: path.to_owned(), reason };
     // The reader's remaining limit doubles as a byte counter.

@@ -42,14 +42,14 @@ impl Backup {
     /// Reads and verifies a file.
     pub fn read(path: &Path, key: &EncryptionKey) -> Result<Self, BackupError> {
         let mut rows = Loader::default();
-        let decoded = file::read(path, key, |key, value| rows.extend([(key, value)]))?;
+        let decoded = file::read(path, key, |key, value| rows.extend([(key.to_vec(), value.to_vec())]))?;
         Self::load(path.to_owned(), decoded, rows)
     }
 
     /// Reads and verifies a backup from a stream. `name` describes the stream in errors.
     pub fn read_from(input: &mut dyn io::Read, name: &str, key: &EncryptionKey) -> Result<Self, BackupError> {
         let (name, mut rows) = (Path::new(name), Loader::default());
-        let decoded = file::decode(input, name, key, |key, value| rows.extend([(key, value)]))?;
+        let decoded = file::decode(input, name, key, |key, value| rows.extend([(key.to_vec(), value.to_vec())]))?;
         Self::load(name.to_owned(), decoded, rows)
     }
 
