@@ -16,7 +16,7 @@ pub(super) const ACTION: &str = "https://unused/machine/ssh/action/$SRC_NODE_ID/
 pub const NO_RECORDER_URL: &str = "https://unused/machine/ssh/unrecorded/$SRC_NODE_ID?local_user=$LOCAL_USER";
 
 /// One rule of an `SSHPolicy`.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct SshEntry {
     pub principals: Vec<IpAddr>,
     /// Maps each requested user name to the local user that the session runs as.

@@ -77,9 +77,11 @@ impl<'c> Changes<'c> {
             let bytes: usize = views.iter().map(|view| view.classes.ssh_bytes(*node)).sum();
             budget.fits(2 * bytes)?;
             budget.keep(bytes)?;
-            if views[0].ssh_of(*node, Default::default()) != views[1].ssh_of(*node, Default::default()) {
+            let [old, new] = views.each_ref().map(|view| ssh_entries(view, *node));
+            // Different entries can render the same, but rendering takes several times as long as listing them.
+            if old != new && views[0].ssh_of(*node, Default::default()) != views[1].ssh_of(*node, Default::default()) {
                 let other = (!has_ssh_changes).then_some("SSH rules that differ in their order, grouping or recorders");
-                if let Some(change) = recording_change(views, *node, budget)?.or(other) {
+                if let Some(change) = recording_change(&old, &new, budget)?.or(other) {
                     self.record(true, change, devices)?;
                 }
             }
@@ -151,19 +153,16 @@ impl<'c> Changes<'c> {
     }
 }
 
+fn ssh_entries(view: &PolicyView, node: NodeId) -> Vec<SshEntry> {
+    view.classes.classified(node).map(|it| wire_ssh::entries(&view.classes, it)).unwrap_or_default()
+}
+
 /// Describes how recording changes for the sessions to a node that both policies allow.
-fn recording_change(
-    views: &[PolicyView; 2],
-    node: NodeId,
-    budget: &Budget,
-) -> Result<Option<&'static str>, OverBudget> {
-    let [old, new] = views
-        .each_ref()
-        .map(|view| view.classes.classified(node).map(|it| wire_ssh::entries(&view.classes, it)).unwrap_or_default());
-    let logins: BTreeSet<&String> = old.iter().chain(&new).flat_map(|entry| entry.users.keys()).collect();
+fn recording_change(old: &[SshEntry], new: &[SshEntry], budget: &Budget) -> Result<Option<&'static str>, OverBudget> {
+    let logins: BTreeSet<&String> = old.iter().chain(new).flat_map(|entry| entry.users.keys()).collect();
     let mut change = None;
     for login in logins {
-        let (before, after) = (recordings(&old, login, budget)?, recordings(&new, login, budget)?);
+        let (before, after) = (recordings(old, login, budget)?, recordings(new, login, budget)?);
         for (source, was) in before {
             let Some(now) = after.get(&source).copied().filter(|now| *now != was) else { continue };
             if was.may_stop_with(now) {
