@@ -6,6 +6,7 @@
 //! | Module | Contents |
 //! |---|---|
 //! | [`entry`] | Tailscale's format for audit log entries, which API v2 also returns |
+//! | [`export`] | A period of the log in that format |
 //! | `batch` | Selects, encodes and compresses the entries of one request |
 //! | `collector`, `bucket` | Send a batch to each kind of destination |
 //! | [`url`] | Encrypts and redacts a collector's URL |
@@ -41,6 +42,7 @@ mod batch;
 mod bucket;
 mod collector;
 pub mod entry;
+pub mod export;
 mod monitor;
 mod sender;
 #[cfg(test)]

@@ -198,6 +198,8 @@ impl State {
     }
 
     /// Returns the typed form of an entry, or `None` if it was written before all replicas supported format 11.
+    // Inlining lets an export of the whole log decode at its own crate's optimization level.
+    #[inline]
     pub fn audit_facts(&self, id: u64) -> Option<AuditFacts> {
         let AuditDetail { author, expiry, resource, values, changes, unchanged, .. } =
             self.tables.audit_details.stored(&id)?.read(StoredDetail::decode)?;

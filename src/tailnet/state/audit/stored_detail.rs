@@ -26,6 +26,7 @@ impl StoredDetail {
         self.0.get()
     }
 
+    #[inline]
     pub fn decode(json: &str) -> Option<AuditDetail> {
         serde_json::from_str(json).ok()
     }

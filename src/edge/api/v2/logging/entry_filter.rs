@@ -17,6 +17,7 @@ use quorumscale_admin::error::OperationError;
 use quorumscale_log_stream::entry::LogEvent;
 use quorumscale_state::Time;
 use serde_json::json;
+use std::cell::LazyCell;
 
 /// The maximum number of values for one filter. Tailscale has about 110 events.
 const MAX_VALUES: usize = 128;
@@ -38,15 +39,15 @@ impl EntryFilter {
         let any =
             |values: &[String], matches: &dyn Fn(&String) -> bool| values.is_empty() || values.iter().any(matches);
         let (actor, target) = (&event.actor, &event.target);
-        let (login_name, name) = (actor.login_name.to_lowercase(), event.name());
-        let target = [target.id.to_lowercase(), target.name.to_lowercase()];
+        let (login_name, name) = (LazyCell::new(|| actor.login_name.to_lowercase()), LazyCell::new(|| event.name()));
+        let target = LazyCell::new(|| [target.id.to_lowercase(), target.name.to_lowercase()]);
         let is_actor = |wanted: &String| match wanted.strip_prefix('~') {
             Some(part) => login_name.contains(part),
             None => actor.id == *wanted,
         };
         any(&self.actors, &is_actor)
             && any(&self.targets, &|wanted| target.iter().any(|text| text.contains(wanted.as_str())))
-            && any(&self.events, &|wanted| name == *wanted)
+            && any(&self.events, &|wanted| *name == *wanted)
     }
 
     fn parse(query: &str) -> Result<Self, OperationError> {
