@@ -25,6 +25,8 @@ cache_dir=${QUORUMSCALE_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/quorumscale}
 
 # tools/build copies the server here, regardless of the target directory.
 binary=$root/target/release/quorumscale
+# With the test helpers, which the server never calls, "make test" can reuse every crate of the server's build.
+test_features=quorumscale-oidc/testing,quorumscale-release/testing
 
 # Worker threads per replica when three replicas share this machine's cores.
 threads_each=$((($(nproc) + 2) / 3))
