@@ -212,7 +212,7 @@ fn end_of_the_notice_restores_only_the_expiries_that_it_shortened() {
         let auth_key = |prefix| crate::access::key(prefix, Owner::Tags(tags(&["tag:db"])), false, None);
         world.run_as(through(Some(key)), auth_key("old")).unwrap();
         world.ok(disable(BOB, true));
-        let deadline = Some(world.state.clock() + suspension::HANDOVER);
+        let deadline = world.state.clock() + suspension::HANDOVER;
         advance(&mut world, HOUR);
         world.run_as(through(Some(key)), auth_key("new")).unwrap();
         world.run_as(through(Some(key)), crate::access::key("own", Owner::User(CAROL), false, None)).unwrap();
@@ -221,15 +221,19 @@ fn end_of_the_notice_restores_only_the_expiries_that_it_shortened() {
         let [added @ .., chosen] =
             logins.map(|(prefix, n)| world.register(prefix, Registration { expiry: requested, ..registration(n) }));
         world.run_as(through(Some(key)), route(added[3])).unwrap();
-        world.ok(Command::SetNodeExpiry { id: chosen, expiry: Expiry::At(deadline.unwrap()) });
+        world.ok(Command::SetNodeExpiry { id: chosen, expiry: Expiry::At(deadline) });
 
         for command in &commands {
             request(&mut world, Caller::default(), command.clone()).unwrap();
         }
         for ((id, normal), is_restored) in added.into_iter().zip([None, None, requested, None]).zip(restored) {
-            assert_eq!(world.get(id).expiry, if is_restored { normal } else { deadline }, "node {id}: {commands:?}");
+            assert_eq!(
+                world.get(id).expiry,
+                if is_restored { normal } else { Some(deadline) },
+                "node {id}: {commands:?}"
+            );
         }
-        assert_eq!(world.get(chosen).expiry, deadline, "{commands:?}");
+        assert_eq!(world.get(chosen).expiry, Some(deadline), "{commands:?}");
     }
 }
 
