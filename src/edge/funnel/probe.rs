@@ -59,7 +59,7 @@ impl Prober {
         let (accepts, lifetime) = match timeout(SLOT_TIMEOUT, self.slots.acquire()).await {
             Ok(_slot) => match timeout(TIMEOUT, self.probe(host.peer_api, &sites)).await {
                 Ok(Ok(true)) => (Some(true), REMEMBER_ACCEPTANCE),
-                // A refusal doesn't reach the service, and an admin who has fixed it looks again immediately.
+                // A refusal is not cached: retrying it is harmless, and an admin checks again right after a fix.
                 Ok(Ok(false)) => (Some(false), Duration::ZERO),
                 Ok(Err(_)) | Err(_) => (None, REMEMBER_FAILURE),
             },

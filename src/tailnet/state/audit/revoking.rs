@@ -1,4 +1,4 @@
-//! Tells which entries may have taken access away, for the procedures that discard changes.
+//! Identifies the audit actions that may revoke access, so that restores and imports can report or keep them.
 
 /// The operations that take access away, whatever the type of the resource.
 const REVOKING: [&str; 16] = [

@@ -198,7 +198,7 @@ impl Proof {
 impl Account {
     /// Returns the newer of two copies of a user's account, without the one-time values that either has used.
     pub(super) fn merged(&self, exported: &Self) -> Self {
-        // Whoever made a reset necessary can go on changing the methods in the other copy.
+        // A reset wins over later changes in the other copy, where an intruder may still have access.
         let is_outdated = if self.handle == exported.handle {
             self.changed < exported.changed
         } else {

@@ -114,7 +114,7 @@ impl Restriction {
         Ok(())
     }
 
-    /// Keeps the adoption of another credential from making permanent what this one has given to a temporary node.
+    /// Records that this credential gave a temporary node more access, so that it must be adopted too.
     fn limit_edits(&self, txn: &mut Transaction) -> Result<(), Refused> {
         let has_gained = |id: &NodeId| {
             txn.record_before::<Nodes>(id).zip(txn.node(*id)).is_some_and(|(old, new)| has_more_access(&old, new))

@@ -8,7 +8,7 @@ use crate::{Done, Limit, Refused};
 use std::collections::BTreeSet;
 
 const MAX_GROUPS: usize = 2000;
-/// Each member's record has the names of all their groups, so this bounds what one edit rewrites.
+/// Limits the cost of an edit, which rewrites each member's full list of group names.
 const MAX_MEMBERSHIPS_MIB: usize = 32;
 
 pub(super) fn put(
