@@ -13,15 +13,15 @@ use quorumscale_state::{NodeId, SecretHash};
 use quorumscale_webhooks::secrets::signing_secret;
 use std::collections::BTreeSet;
 
-/// Returns the new secret. A federated identity has none. `nodes` is required if the credential has added nodes
-/// during its notice.
+/// Returns the new secret. A federated identity or a node has none. `nodes` is required if the credential has added
+/// nodes during its notice.
 pub async fn adopt(
     options: &Options,
     ctx: WriteContext,
     credential: &str,
     nodes: Option<BTreeSet<NodeId>>,
 ) -> Result<Option<String>, OperationError> {
-    let id = AssetId::credential(credential).ok_or_else(|| {
+    let id = Adoption::target(credential).ok_or_else(|| {
         OperationError::not_found(format!(
             "{credential:?} is not a credential: use an ID from \"quorumscale users orphans\", such as auth-key:7"
         ))

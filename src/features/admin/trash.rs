@@ -17,11 +17,14 @@ pub async fn edit(options: &Options, ctx: WriteContext, edit: TrashEdit) -> Resu
     }
 }
 
-/// Describes the restored nodes that still have no access, with the next step. `items` is the result of [`edit`].
+/// Describes the restored nodes that have no access or will lose it, with the next step. `items` is the result of [`edit`].
 pub fn warnings(view: &State, items: &[String], now: Time) -> Vec<String> {
     let mut by_reason = BTreeMap::<_, Vec<_>>::new();
     for node in items.iter().filter_map(|item| view.node_by_name(item.strip_prefix("node ")?)) {
         let reason = match view.authorize(node, now) {
+            Ok(_) if node.notice_expiry.is_some() => {
+                "These nodes expire early unless you adopt them (see \"quorumscale users orphans\")"
+            }
             Ok(_) => continue,
             Err(Denied::UserDisabled) => "These nodes have no access until their user is enabled",
             Err(Denied::AwaitingApproval) => "These nodes have no access until they are approved",

@@ -59,7 +59,8 @@ pub(super) async fn adopt(context: &mut Context<'_>, id: &str) -> Result<(), Err
         body["nodeIds"] = nodes.keys().cloned().collect();
     }
     let adopted: Adopted = context.client()?.send("adopting the credential", V1::adoptCredential, &body).await?;
-    let Some(secret) = &adopted.secret else { return context.show("Credential adopted", &adopted) };
+    let message = if id.starts_with("node:") { "Node adopted" } else { "Credential adopted" };
+    let Some(secret) = &adopted.secret else { return context.show(message, &adopted) };
     context.show(secret, &adopted)?;
     context.eprintln("This secret is shown only once. Give it to the programs that used the former one.");
     Ok(())

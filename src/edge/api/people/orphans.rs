@@ -12,10 +12,11 @@ use quorumscale_admin::{adoption, formats};
 use quorumscale_cluster::WriteContext;
 use quorumscale_state::NodeId;
 use quorumscale_state::people::assets::AssetId;
-use quorumscale_state::people::notice_expiry::LimitedNodes;
+use quorumscale_state::people::notice_expiry::{self, LimitedNodes};
 use quorumscale_state::people::suspension;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -42,7 +43,7 @@ pub struct Orphans {
     pub orphans: Vec<Orphan>,
 }
 
-/// A credential whose secret may be known to someone who has no right to it.
+/// A credential whose secret may be known to someone who has no right to it, or a node that it added.
 #[derive(Deserialize, JsonSchema, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Orphan {
@@ -74,17 +75,19 @@ pub struct Adopted {
 }
 
 async fn list(ReadState(view): ReadState) -> Json<Orphans> {
-    let limited = LimitedNodes::of(&view);
-    let named = |id: NodeId| Some((id.to_string(), view.node(id)?.given_name.clone()));
+    let mut orphans = suspension::orphans(&view);
+    orphans.extend(notice_expiry::orphaned_nodes(&view, &orphans));
+    // This reads the nodes of every hosted tailnet, and the list is usually empty.
+    let limited = LazyCell::new(|| LimitedNodes::of(&view));
     let render = |suspension::Orphan { asset, reason, works_until }| {
         // Its rules take the place of a secret, so the admin has to check them.
         let identity = if let AssetId::FederatedIdentity(id) = &asset.id { view.federated_identity(id) } else { None };
         let rules = identity.map(|it| format!(", which admits {} from {}", it.trust.subject, it.trust.issuer));
-        let nodes = limited.through(&asset.id).into_iter().filter_map(named).collect();
+        let nodes = limited.through(&asset.id).into_iter().map(|(id, name)| (id.to_string(), name)).collect();
         let (id, name) = (asset.id.to_string(), asset.name + &rules.unwrap_or_default());
         Orphan { id, name, reason, works_until: works_until.map(|time| time.to_string()), nodes }
     };
-    Json(Orphans { orphans: suspension::orphans(&view).into_iter().map(render).collect() })
+    Json(Orphans { orphans: orphans.into_iter().map(render).collect() })
 }
 
 async fn adopt(

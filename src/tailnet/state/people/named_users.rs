@@ -48,10 +48,14 @@ pub(super) fn reconcile(txn: &mut Transaction) {
     if has_access.is_empty() {
         return;
     }
-    for NamingKey { id, user, is_imported } in keys(txn, &|user| has_access.contains_key(&user)) {
-        if has_access[&user] {
-            notice::end(txn, &id.row(), Doubt::NamedUser);
-        } else if is_imported {
+    // A key that is used up or expired still limits the nodes that it added.
+    let freed =
+        txn.pre_auth_keys().filter(|key| key.note.creator.and_then(|user| has_access.get(&user)) == Some(&true));
+    for id in freed.map(|key| AssetId::AuthKey(key.id)).collect::<Vec<_>>() {
+        notice::end(txn, &id.row(), Doubt::NamedUser);
+    }
+    for NamingKey { id, user, is_imported } in keys(txn, &|user| has_access.get(&user) == Some(&false)) {
+        if is_imported {
             notice::give(txn, &id.row(), Doubt::NamedUser);
         } else {
             issuance::edit(txn, &id, |it| _ = it.people.insert(user));

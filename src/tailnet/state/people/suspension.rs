@@ -30,7 +30,7 @@ pub struct Orphan {
     pub works_until: Option<Time>,
 }
 
-/// Replaces a credential's secret, and makes the caller the only one who knows it.
+/// Replaces a credential's secret, and makes the caller the only one who knows it, or restores a node's key expiry.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Adoption {
     pub credential: String,
@@ -180,8 +180,34 @@ pub(super) fn after_reset(txn: &mut Transaction, user: &User) -> Result<(), Refu
 }
 
 impl Adoption {
+    /// Parses the ID of a credential or a node.
+    pub fn target(text: &str) -> Option<AssetId> {
+        match text.strip_prefix("node:") {
+            Some(id) => id.parse().ok().map(NodeId).map(AssetId::Node),
+            None => AssetId::credential(text),
+        }
+    }
+
     pub(super) fn apply(&self, txn: &mut Transaction) -> Result<Edited, Refused> {
-        let id = AssetId::credential(&self.credential).filter(|id| is_adoptable(txn, id));
+        let id = Self::target(&self.credential);
+        let kept = match id {
+            Some(AssetId::Node(node)) if notice_expiry::adopt_node(txn, node)? => vec![node],
+            _ => self.replace_secret(txn, id)?,
+        };
+        let (own, hosted): (Vec<NodeId>, Vec<NodeId>) = kept.into_iter().partition(|id| txn.node(*id).is_some());
+        let hosted = (!hosted.is_empty()).then(|| format!("nodes in hosted tailnets ({})", hosted.len()));
+        let names: Vec<String> = txn.names(own.iter(), own.len()).into_iter().chain(hosted).collect();
+        let detail = if names.is_empty() {
+            String::new()
+        } else {
+            format!("restored the key expiry of {}", names.join(" and "))
+        };
+        Ok(Edited::audited(Done::Nothing, "credential.adopt", &self.credential, detail))
+    }
+
+    /// Returns the nodes that have got their normal key expiry back.
+    fn replace_secret(&self, txn: &mut Transaction, id: Option<AssetId>) -> Result<Vec<NodeId>, Refused> {
+        let id = id.filter(|id| is_adoptable(txn, id));
         let id = id.ok_or_else(|| Missing::Credential(self.credential.clone()))?;
         let (prefix, hash, issuance) = (self.prefix.clone(), self.hash, Issuance::by_caller(txn).0);
         if issuance.issuers.contains(&id.row()) {
@@ -226,10 +252,7 @@ impl Adoption {
         if let AssetId::AuthKey(key) = &id {
             crate::login::revoked::disregard(txn, *key);
         }
-        notice_expiry::keep_deadline(txn, &id, &self.nodes)?;
-        let kept = notice_expiry::lift(txn)?;
-        let detail = txn.names(kept.iter(), kept.len()).map(|names| format!("restored the key expiry of {names}"));
-        Ok(Edited::audited(Done::Nothing, "credential.adopt", &self.credential, detail.unwrap_or_default()))
+        notice_expiry::adopt_nodes(txn, &id, &self.nodes)
     }
 }
 

@@ -9,7 +9,8 @@ use super::assets::AssetId;
 use super::directory::{self, DirectoryEdit, DirectoryUser};
 use super::invites::InviteEdit;
 use super::issuance::{self, Issuance};
-use super::notice_expiry::{Grant, NoticeExpiry};
+use super::notice::Doubt;
+use super::notice_expiry::{Grant, NoticeExpiry, OPERATOR};
 use super::{PeopleEdit, Person, person, suspension, unknown_creators};
 use crate::apply::Transaction;
 use crate::apps::AppEdit;
@@ -57,12 +58,18 @@ pub(crate) fn restriction(txn: &Transaction, command: &Command) -> Option<Restri
 }
 
 /// Returns the auth key, if any, and the API key or client that acts through the command or that created the auth key.
+/// Includes the cluster operator's credentials that the notice comes from.
 fn grant(issuance: &Issuance, auth_key: Option<&PreAuthKey>, deadline: Time) -> Grant {
     // A reusable key from before the notice can have leaked separately, so adopting its creator is not enough.
     let is_separate = auth_key.is_some_and(|key| key.reusable && key.created + suspension::HANDOVER <= deadline);
     let session = hex::encode([ConsoleSessions::NUMBER]);
     let issuer = issuance.issuers.iter().rfind(|row| !row.starts_with(&session)).filter(|_| !is_separate);
-    auth_key.map(|key| AssetId::AuthKey(key.id).row()).into_iter().chain(issuer.cloned()).collect()
+    let mut grant: Grant =
+        auth_key.map(|key| AssetId::AuthKey(key.id).row()).into_iter().chain(issuer.cloned()).collect();
+    if !is_separate && issuance.notice.is_some_and(|notice| notice.doubt == Doubt::UnknownOperator) {
+        grant.extend(issuance.operator_issuers.iter().map(|row| format!("{OPERATOR}{row}")));
+    }
+    grant
 }
 
 fn people_edit(command: &Command) -> Option<&PeopleEdit> {

@@ -9,7 +9,7 @@ use crate::table::{Nodes, TrashItems};
 use crate::{HostApproval, NodeId, Refused, ServiceName, State, service};
 
 /// Replaces the contents of the items for which `change` returns new ones.
-fn rewrite(txn: &mut Transaction, change: &mut dyn FnMut(&Deleted) -> Option<Deleted>) {
+pub(crate) fn rewrite(txn: &mut Transaction, change: &mut dyn FnMut(&Deleted) -> Option<Deleted>) {
     for (key, item) in &txn.tables.trash.clone() {
         if let Some(content) = change(&item.content) {
             txn.put::<TrashItems>(*key, TrashItem { content, ..TrashItem::clone(item) });

@@ -1,7 +1,7 @@
 //! Tests that a credential under notice gives no access that outlasts it.
 
 use super::*;
-use crate::lifecycle::{ACME, host, write};
+use crate::lifecycle::{ACME, acme, host, write};
 
 const REFUSAL: &str = "someone unauthorized: use another one";
 const CAROL: UserId = UserId(3);
@@ -234,6 +234,84 @@ fn end_of_the_notice_restores_only_the_expiries_that_it_shortened() {
             );
         }
         assert_eq!(world.get(chosen).expiry, Some(deadline), "{commands:?}");
+    }
+}
+
+fn tagged_key(prefix: &str) -> Command {
+    crate::access::key(prefix, Owner::Tags(tags(&["tag:db"])), false, None)
+}
+
+fn adoption_of(credential: &str, nodes: &[NodeId]) -> Command {
+    let (prefix, hash, nodes) = (format!("new-{credential}"), SecretHash::of("new"), nodes.iter().copied().collect());
+    Command::People(PeopleEdit::Adopt(suspension::Adoption { credential: credential.into(), prefix, hash, nodes }))
+}
+
+fn orphaned_nodes(state: &State) -> Vec<String> {
+    let orphans = notice_expiry::orphaned_nodes(state, &suspension::orphans(state));
+    orphans.iter().map(|it| it.asset.id.to_string()).collect()
+}
+
+#[test]
+fn node_that_was_in_the_trash_during_the_adoption_needs_its_own() {
+    let (mut world, key) = with_socket_key();
+    world.ok(tagged_key("servers"));
+    world.ok(disable(BOB, true));
+    let id = world.register("servers", registration(1));
+    let (deadline, target) = (world.get(id).expiry, format!("node:{id}"));
+    assert!(deadline.is_some() && orphaned_nodes(&world.state).is_empty());
+    world.edit(Command::DeleteNode { id }).unwrap();
+    world.edit(adoption_of("auth-key:1", &[])).unwrap();
+    world.edit(Command::Trash(quorumscale_state::trash::TrashEdit::Restore(vec![target.clone()]))).unwrap();
+    assert_refused(request(&mut world, through(Some(key)), adoption_of(&target, &[])), REFUSAL);
+
+    // The end of a later notice says nothing about this node.
+    for disabled in [false, true, false] {
+        world.ok(disable(BOB, disabled));
+        assert_eq!((world.get(id).expiry, orphaned_nodes(&world.state)), (deadline, vec![target.clone()]));
+    }
+    world.edit(adoption_of(&target, &[])).unwrap();
+    assert_eq!((world.get(id).expiry, orphaned_nodes(&world.state).len()), (None, 0));
+    assert_refused(world.edit(adoption_of(&target, &[])), "no credential");
+}
+
+#[test]
+fn adopting_an_operators_key_keeps_the_checked_nodes_of_hosted_tailnets() {
+    let (mut world, key) = with_socket_key();
+    host(&mut world);
+    write(&mut world, TailnetId::DEFAULT, disable(BOB, true)).unwrap();
+    let caller = Caller::operator(Some(Credential::ApiKey(key, Role::Admin)));
+    write(&mut world, ACME, Envelope { caller, ..tagged_key("servers").into() }).unwrap();
+    let nodes = [1, 2].map(|n| match write(&mut world, ACME, with_key("servers", registration(n))) {
+        Ok(Done::Node(id)) => id,
+        other => panic!("not a node: {other:?}"),
+    });
+    let listed = notice_expiry::LimitedNodes::of(&world.state).through(&assets::AssetId::ApiKey(key));
+    assert_eq!(listed.into_keys().collect::<Vec<_>>(), nodes);
+
+    write(&mut world, TailnetId::DEFAULT, adoption_of(&format!("api-key:{key}"), &nodes[..1])).unwrap();
+    assert_eq!(nodes.map(|id| acme(&world).node(id).unwrap().expiry.is_some()), [false, true]);
+}
+
+#[test]
+fn return_of_someone_who_left_before_the_upgrade_restores_the_expiries() {
+    // Bob has created the key, or it only names him and is used up.
+    for is_creator in [true, false] {
+        let mut world = World::with_format(settings(), PREVIOUS_FORMAT);
+        set_role(&mut world, BOB, if is_creator { Role::Admin } else { Role::Member });
+        let issuer = is_creator.then(|| api_key(&mut world, None, "bob"));
+        let (prefix, hash, owner) = ("servers".to_owned(), SecretHash::of("servers"), Owner::Tags(tags(&["tag:db"])));
+        let (reusable, ephemeral, preapproved) = (is_creator, false, false);
+        let note = KeyNote { creator: Some(BOB), ..KeyNote::default() };
+        let create =
+            Command::CreatePreAuthKey { prefix, hash, owner, reusable, ephemeral, expiration: None, note, preapproved };
+        request(&mut world, through(issuer), create).unwrap();
+        world.ok(disable(BOB, true));
+        world.format = COMMAND_FORMAT;
+        world.tick();
+        let id = world.register("servers", registration(1));
+        assert!(world.get(id).expiry.is_some(), "{is_creator}");
+        world.ok(disable(BOB, false));
+        assert_eq!(world.get(id).expiry, None, "{is_creator}");
     }
 }
 

@@ -43,7 +43,9 @@ async function adopt(id, name, nodes) {
     ? "Check that its rules admit only your own workloads."
     : /^(log-stream|backup-destination|mail-server):/.test(id)
       ? "Check that your organization controls this destination, and that those who have left cannot read it."
-      : "It gets a new secret, and the former one stops working.";
+      : id.startsWith("node:")
+        ? "Check that you recognize this machine. It gets its normal key expiry back."
+        : "It gets a new secret, and the former one stops working.";
   const nodeIds = Object.keys(nodes);
   const machines = [
     h("p", {}, "These machines got access through it, and will keep it. First delete any that you don't recognize."),
