@@ -298,9 +298,14 @@ async fn import(
         tailnet.name
     );
     let mut text = if replace { text + &review } else { text };
-    if !imported.held_back.is_empty() {
-        text.push_str("\nThe access of these users changed after the export, and was not rolled back:");
-        text.extend(imported.held_back.iter().map(|line| format!("\n  {}", sanitize(line))));
+    for (heading, lines) in [
+        ("\nThe access of these users changed after the export, and was not rolled back:", &imported.held_back),
+        ("\nThe import overwrote these users and credentials on this cluster:", &imported.overwritten),
+    ] {
+        if !lines.is_empty() {
+            text.push_str(heading);
+            text.extend(lines.iter().map(|line| format!("\n  {}", sanitize(line))));
+        }
     }
     let advice = format!(
         "This cluster's values apply. To change them, run \"{0} --tailnet {1} settings set\" or \"{0} tailnets quota {1}\".",

@@ -133,6 +133,9 @@ pub struct ImportedTailnet {
     /// The users whose access was not rolled back, with the differences from the export.
     #[serde(default)]
     pub held_back: Vec<String>,
+    /// The access and the credentials that the replaced tailnet has lost.
+    #[serde(default)]
+    pub overwritten: Vec<String>,
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -320,7 +323,7 @@ async fn import(
     hex::decode_to_slice(&export.key, &mut *key).map_err(|_| {
         OperationError::conflict("the export's key is not 64 hexadecimal digits: export the tailnet again")
     })?;
-    let (id, left_out, held_back) =
+    let tailnets::Imported { id, left_out, held_back, overwritten } =
         tailnets::import(&options, ctx, export.content, &key, (name, domain), replace).await?;
-    Ok(Json(ImportedTailnet { tailnet: summary(&options, id)?.0, left_out, held_back }))
+    Ok(Json(ImportedTailnet { tailnet: summary(&options, id)?.0, left_out, held_back, overwritten }))
 }

@@ -116,8 +116,18 @@ pub fn default_quotas(options: &Options) -> Quotas {
     }
 }
 
-/// Imports a tailnet on this cluster's terms. Returns its ID, the parts of the export that were left out, and the users
-/// whose access was not rolled back.
+/// The result of an import.
+pub struct Imported {
+    pub id: TailnetId,
+    /// The parts of the export that only this cluster's operators decide.
+    pub left_out: Vec<String>,
+    /// The users whose access was not rolled back.
+    pub held_back: Vec<String>,
+    /// The access and the credentials that the replaced tailnet has lost.
+    pub overwritten: Vec<String>,
+}
+
+/// Imports a tailnet on this cluster's terms.
 pub async fn import(
     options: &Options,
     ctx: WriteContext,
@@ -125,7 +135,7 @@ pub async fn import(
     key: &[u8; 32],
     (name, domain): (Option<String>, Option<String>),
     replace: bool,
-) -> Result<(TailnetId, Vec<String>, Vec<String>), OperationError> {
+) -> Result<Imported, OperationError> {
     const ACTION: &str = "importing the tailnet";
     let (root, terms) = (
         options.cluster.linearizable().await?,
@@ -142,10 +152,13 @@ pub async fn import(
         .await?
         .map_err(|reason: quorumscale_state::tailnets::ExportError| OperationError::conflict(ACTION).because(reason))?;
     let edit = TailnetEdit::Import { content, sealed_key: seal(options, key)?, name, replace };
+    let replaced = options.cluster.view().hosted(exported.tailnet_id()).cloned();
     let id = write(options, ctx, ACTION, edit).await?.0;
     let view = options.cluster.view();
-    let held_back = view.hosted(id).map(|imported| revocations::held_back(&exported, imported));
-    Ok((id, left_out, held_back.unwrap_or_default()))
+    let imported = view.hosted(id);
+    let held_back = imported.map(|it| revocations::held_back(&exported, it)).unwrap_or_default();
+    let overwritten = replaced.zip(imported).map(|(old, new)| revocations::overwritten(&old, new)).unwrap_or_default();
+    Ok(Imported { id, left_out, held_back, overwritten })
 }
 
 fn seal(options: &Options, key: &[u8; 32]) -> Result<String, OperationError> {

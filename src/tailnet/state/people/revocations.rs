@@ -105,6 +105,20 @@ pub(crate) fn keep(txn: &mut Transaction, replaced: &State) -> Outcome {
 
 /// Describes each user whose access differs between an export and the tailnet that its import has produced.
 pub fn held_back(exported: &State, imported: &State) -> Vec<String> {
+    describe_users(exported, imported, "keeps the newer sign-in methods")
+}
+
+/// Describes the access and the credentials that a tailnet has lost because an import replaced it.
+pub fn overwritten(replaced: &State, imported: &State) -> Vec<String> {
+    let mut lines = describe_users(replaced, imported, "now has the export's password, second factor and passkeys");
+    let lost = ended_credentials(replaced, imported).into_iter();
+    let lost = lost.filter(|id| !id.is_link() && !matches!(id, AssetId::Session(_)));
+    lines.extend(lost.map(|id| format!("{id}: no longer works")));
+    lines
+}
+
+/// Describes the access that each user has in `source`, but not in `imported`.
+fn describe_users(source: &State, imported: &State, other_methods: &str) -> Vec<String> {
     let methods = |state: &State, id: UserId| {
         accounts::get(state, id).map(|it| {
             let passkeys: Vec<String> = it.passkeys.iter().map(|key| key.id.clone()).collect();
@@ -112,35 +126,41 @@ pub fn held_back(exported: &State, imported: &State) -> Vec<String> {
         })
     };
     let describe = |old: &User| {
-        let (new, id) = (imported.user(old.id)?, old.id);
-        let (before, after) = (person(exported, id), person(imported, id));
-        let (old_methods, new_methods) = (methods(exported, id), methods(imported, id));
+        let id = old.id;
+        // Two copies of a tailnet can give the same ID to different users.
+        let Some(new) = imported.user(id).filter(|it| it.created == old.created) else {
+            return Some(format!("{}: removed, because the export does not have this user", old.name));
+        };
+        let (before, after) = (person(source, id), person(imported, id));
+        let (old_methods, new_methods) = (methods(source, id), methods(imported, id));
         let lost: Vec<&str> = old.access.groups.difference(&new.access.groups).map(String::as_str).collect();
+        let link =
+            if new.provider_id.is_empty() { "not linked to the identity provider" } else { "linked to another login" };
         let parts = [
             (new.is_disabled() && !old.is_disabled()).then(|| "disabled".to_owned()),
             (new.access.role < old.access.role).then(|| describe_role(imported, new, old.access.role)),
-            (after.is_guest && !before.is_guest).then(|| "still a guest".to_owned()),
+            (after.is_guest && !before.is_guest).then(|| "only a guest".to_owned()),
             (!lost.is_empty()).then(|| format!("not in {}", lost.join(", "))),
             after.end.filter(|_| after.end != before.end).map(|end| format!("access ends at {end}")),
-            (new.provider_id != old.provider_id).then(|| "not linked to the identity provider".to_owned()),
-            (new_methods.is_some() && new_methods != old_methods).then(|| "keeps the newer sign-in methods".to_owned()),
+            (new.provider_id != old.provider_id).then(|| link.to_owned()),
+            (new_methods.is_some() && new_methods != old_methods).then(|| other_methods.to_owned()),
             (new_methods.is_none() && old_methods.is_some()).then(|| "needs an invitation to sign in".to_owned()),
         ];
         let parts: Vec<String> = parts.into_iter().flatten().collect();
         (!parts.is_empty()).then(|| format!("{}: {}", old.name, parts.join("; ")))
     };
-    exported.users().filter_map(|it| describe(it)).collect()
+    source.users().filter_map(|it| describe(it)).collect()
 }
 
-/// Describes a role that is lower than the exported one, and how to restore that.
-fn describe_role(state: &State, user: &User, exported: Role) -> String {
-    let (role, exported) = (user.access.role.name(), exported.name());
+/// Describes a role that is lower than the former one, and how to restore that.
+fn describe_role(state: &State, user: &User, former: Role) -> String {
+    let (role, former) = (user.access.role.name(), former.name());
     let remedy = if user.provider_id.is_empty() || person(state, user.id).roles.is_some() {
-        format!("to restore it, run \"quorumscale{} users set-role --id {} {exported}\"", state.tailnet_flag(), user.id)
+        format!("to restore it, run \"quorumscale{} users set-role --id {} {former}\"", state.tailnet_flag(), user.id)
     } else {
         "oidc.roles decides at their next login".to_owned()
     };
-    format!("{role} instead of {exported} ({remedy})")
+    format!("{role} instead of {former} ({remedy})")
 }
 
 /// Refuses an import that takes away a tailnet's last admin. Choosing one from either state could pick an intruder or a
@@ -222,18 +242,18 @@ fn keep_limits(txn: &mut Transaction, latest: &User, limits: &Person) -> Result<
     Ok(())
 }
 
-/// Returns the imported credentials that no longer worked in `replaced`.
-fn ended_credentials(imported: &State, replaced: &State) -> Vec<AssetId> {
-    let remaining: BTreeSet<String> = credentials(replaced).iter().map(AssetId::row).collect();
+/// Returns the credentials of `source` that don't work in `other`.
+fn ended_credentials(source: &State, other: &State) -> Vec<AssetId> {
+    let remaining: BTreeSet<String> = credentials(other).iter().map(AssetId::row).collect();
     let is_stopped = |state: &State, id: &AssetId| {
         issuance::of(state, id).is_some_and(Issuance::is_blocked)
             || matches!(id, AssetId::AuthKey(key) if state.pre_auth_key(*key).is_some_and(|it| it.used && !it.reusable))
     };
-    let mut all = credentials(imported);
+    let mut all = credentials(source);
     all.retain(|id| {
         !remaining.contains(&id.row())
-            || !id.has_same_secret([imported, replaced])
-            || is_stopped(replaced, id) && !is_stopped(imported, id)
+            || !id.has_same_secret([source, other])
+            || is_stopped(other, id) && !is_stopped(source, id)
     });
     all
 }

@@ -350,6 +350,51 @@ fn reset_in_either_copy_outranks_a_later_change_in_the_other() {
 }
 
 #[test]
+fn import_lists_the_account_that_loses_in_either_copy() {
+    for order in [[0, 1], [1, 0]] {
+        let (mut copies, user) = two_copies();
+        for (copy, (password, delay)) in order.into_iter().zip([("earlier", HOUR), ("later", 2 * HOUR)]) {
+            copies[copy].wait(delay);
+            let change = AccountEdit::Change { user, changes: set_password(password), session: String::new() };
+            write_audited(&mut copies[copy], account(change));
+        }
+        let [replaced, exported] = copies.each_ref().map(|world| acme(world).clone());
+        let world = reunite(copies);
+        assert_eq!(accounts::get(acme(&world), user).unwrap().password.as_deref(), Some("later"));
+        let lists =
+            [revocations::overwritten(&replaced, acme(&world)), revocations::held_back(&exported, acme(&world))];
+        let expected = [
+            "carol: now has the export's password, second factor and passkeys",
+            "carol: keeps the newer sign-in methods",
+        ];
+        let [loser, winner] = order;
+        assert_eq!(lists[loser], [expected[loser]]);
+        assert!(lists[winner].is_empty(), "{lists:?}");
+    }
+}
+
+#[test]
+fn import_lists_the_access_that_it_discards() {
+    let mut world = World::new();
+    host(&mut world);
+    let Ok(Done::User(carol)) = write(&mut world, ACME, create_user("carol")) else { panic!("not a user") };
+    let content = PackedTailnet::of(acme(&world));
+    let (user, group, duration) = (carol.id, "group:oncall".into(), Duration::from_secs(YEAR));
+    let grant = Command::People(PeopleEdit::Access(AccessEdit::Grant { user, group, duration, by: None }));
+    for command in [grant, create_user("dan"), new_key("hosted")] {
+        write(&mut world, ACME, command).unwrap();
+    }
+    let replaced = acme(&world).clone();
+    replace_with(&mut world, content);
+    let expected = [
+        "carol: not in group:oncall",
+        "dan: removed, because the export does not have this user",
+        "api-key:1: no longer works",
+    ];
+    assert_eq!(revocations::overwritten(&replaced, acme(&world)), expected);
+}
+
+#[test]
 fn revocation_that_a_rollback_has_kept_survives_a_newer_export() {
     let ([mut home, away], user) = two_copies();
     let older = PackedTailnet::of(acme(&home));
