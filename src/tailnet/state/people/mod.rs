@@ -299,6 +299,7 @@ pub(crate) fn reconcile(txn: &mut Transaction, command: Option<&Command>, done: 
 /// Follows the changes that [`issuance::reconcile`] has completed.
 pub(crate) fn after_issuance(txn: &mut Transaction, command: Option<&Command>) -> Result<(), Refused> {
     if txn.has_current_rules() {
+        directory::check_growth(txn)?;
         provider_change::reconcile(txn, command)?;
         named_users::reconcile(txn);
         notice::schedule(txn);

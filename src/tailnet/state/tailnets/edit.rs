@@ -8,7 +8,7 @@ use super::{
 use crate::apply::{Edited, Transaction, Write};
 use crate::credential::oauth;
 use crate::node::session;
-use crate::people::{operators, revocations};
+use crate::people::{directory, operators, revocations};
 use crate::table::{Replicas, SettingsTable, StoredSettings, TailnetTable, Withdrawals};
 #[allow(clippy::disallowed_types, reason = "implements tailnets")]
 use crate::tailnets::AcrossTailnets;
@@ -251,6 +251,9 @@ fn import(
     check_name(&name)?;
     if existing.is_some() && !replace {
         return Err(TailnetConflict::AlreadyImported(label(root, id)).into());
+    }
+    if root.has_current_rules() {
+        directory::check_memberships(&exported, existing.as_deref())?;
     }
     let keeps_revocations = root.has_current_rules()
         && existing.as_ref().is_some_and(|replaced| revocations::may_be_missing(&exported, replaced));

@@ -4,7 +4,7 @@ use super::{DirectoryGroup, Revision, groups, stored, users};
 use crate::apply::{Edited, Transaction};
 use crate::people::{access, find, update_groups};
 use crate::table::{DirectoryGroups, DirectoryUsers, Users};
-use crate::{Done, Limit, Refused};
+use crate::{Done, Limit, Refused, State};
 use std::collections::BTreeSet;
 
 const MAX_GROUPS: usize = 2000;
@@ -25,7 +25,6 @@ pub(super) fn put(
         None if txn.tables.directory_groups.len() < MAX_GROUPS => members.clone(),
         None => return Err(Limit::DirectoryGroups(MAX_GROUPS).into()),
     };
-    check_growth(txn, old.as_deref(), &group)?;
     let names = old.iter().map(|old| old.policy_name()).chain([group.policy_name()]).collect();
     let is_changed = !affected.is_empty() || old.is_none_or(|old| old.attributes != group.attributes);
     let (id, name) = (group.id, group.policy_name());
@@ -34,17 +33,27 @@ pub(super) fn put(
     stored(id, &name, is_changed.then(|| format!("members: {}", members.len())))
 }
 
-/// Refuses a group that grows beyond the limit on all memberships. A directory above the limit can still shrink.
-fn check_growth(txn: &Transaction, old: Option<&DirectoryGroup>, new: &DirectoryGroup) -> Result<(), Refused> {
-    let size = |group: &DirectoryGroup| group.content.len() * group.policy_name().len();
-    if !txn.has_current_rules() || size(new) <= old.map_or(0, size) {
-        return Ok(());
-    }
-    let others = txn.tables.directory_groups.values().filter(|group| group.id != new.id);
-    if others.map(|group| &**group).chain([new]).map(size).sum::<usize>() > MAX_MEMBERSHIPS_MIB << 20 {
+/// Refuses any command that grows a group beyond the limit on all memberships. Groups can always shrink.
+pub(in crate::people) fn check_growth(txn: &Transaction) -> Result<(), Refused> {
+    let has_grown = |id: u64| {
+        let before = txn.record_before::<DirectoryGroups>(&id).as_deref().map_or(0, size);
+        txn.tables.directory_groups.get(&id).is_some_and(|group| size(group) > before)
+    };
+    if txn.written_keys::<DirectoryGroups>().any(has_grown) { check_memberships(txn, None) } else { Ok(()) }
+}
+
+/// Refuses a state whose memberships exceed the limit, unless they are no larger than in the state that it replaces.
+pub(crate) fn check_memberships(state: &State, replaced: Option<&State>) -> Result<(), Refused> {
+    let total = |state: &State| state.tables.directory_groups.values().map(|group| size(group)).sum::<usize>();
+    if total(state) > replaced.map_or(0, total).max(MAX_MEMBERSHIPS_MIB << 20) {
         return Err(Limit::DirectoryMemberships(MAX_MEMBERSHIPS_MIB).into());
     }
     Ok(())
+}
+
+/// Returns the bytes that a group's name takes up in the records of its members.
+fn size(group: &DirectoryGroup) -> usize {
+    group.content.len() * group.policy_name().len()
 }
 
 pub(super) fn delete(txn: &mut Transaction, domain: &str, id: u64) -> Result<Edited, Refused> {

@@ -6,7 +6,8 @@ mod group_edits;
 mod profile;
 mod user_edits;
 
-pub(super) use group_edits::is_group_edit;
+pub(crate) use group_edits::check_memberships;
+pub(super) use group_edits::{check_growth, is_group_edit};
 pub(crate) use user_edits::{Memberships, memberships, restore};
 pub(super) use user_edits::{detach, forget, keep_disabled};
 

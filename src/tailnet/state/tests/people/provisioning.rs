@@ -1,4 +1,7 @@
 use super::*;
+use crate::lifecycle::{ACME, acme, host, write};
+use quorumscale_state::tailnets::{PackedTailnet, TailnetEdit};
+use quorumscale_state::trash::TrashEdit;
 
 fn connected() -> World {
     connect(World::new())
@@ -111,6 +114,45 @@ fn memberships_are_limited_after_the_upgrade() {
         put_group(&mut world, Some(&a), &a, &members[2..]);
         put_group(&mut world, Some(&b), &b, &members);
     }
+}
+
+#[test]
+fn restored_user_counts_toward_the_limit_on_memberships() {
+    let [a, b] = ["a", "b"].map(|letter| letter.repeat(8192 - "group:@example.com".len()));
+    let members: Vec<u64> = (1000..).take(4096).collect();
+    let mut world = connected();
+    let carol = put_carol(&mut world, true);
+    let member = directory::user(&world.state, carol).unwrap().id;
+    put_group(&mut world, None, &a, &[member]);
+    world.ok(Command::DeleteUser { id: carol });
+    put_group(&mut world, None, &b, &members);
+    let restore = || Command::Trash(TrashEdit::Restore(vec![format!("user:{carol}")]));
+    assert_refused(world.edit(restore()), "limited to 32 MiB");
+    assert!(world.state.user(carol).is_none());
+    put_group(&mut world, Some(&b), &b, &members[1..]);
+    world.ok(restore());
+    assert_eq!(world.state.user(carol).unwrap().access.groups.len(), 1);
+}
+
+#[test]
+fn import_cannot_grow_memberships_beyond_the_limit() {
+    let mut old = World::with_format(settings(), PREVIOUS_FORMAT);
+    host(&mut old);
+    let name = "a".repeat(8192);
+    let revision = Revision { replaces: None, attributes: String::new(), name, external_id: String::new() };
+    let change = Box::new(Provision::PutGroup(revision, (1000..).take(4096).collect()));
+    let provision = DirectoryEdit::Provision { token: SecretHash::of("t"), change };
+    write(&mut old, ACME, Command::People(PeopleEdit::Directory(provision))).unwrap();
+    let content = PackedTailnet::of(acme(&old));
+    let import = |world: &mut World| {
+        let edit =
+            TailnetEdit::Import { content: content.clone(), sealed_key: String::new(), name: None, replace: true };
+        write(world, TailnetId::DEFAULT, Command::Tailnet(edit))
+    };
+    assert_refused(import(&mut World::new()), "limited to 32 MiB");
+    old.format = COMMAND_FORMAT;
+    write(&mut old, TailnetId::DEFAULT, Command::Tick).unwrap();
+    import(&mut old).unwrap();
 }
 
 #[test]
