@@ -3,7 +3,7 @@
 use crate::cli::context::Context;
 use crate::cli::error::Error;
 use crate::cli::identifier::{self, Identifier};
-use crate::cli::table::{Cell, Table, sanitize};
+use crate::cli::table::{Cell, Color, Table, sanitize};
 use clap::Subcommand;
 use quorumscale_admin::funnel::domains::{DomainNodes, FunnelDomain, FunnelDomains};
 use quorumscale_api::route::V1;
@@ -65,7 +65,11 @@ fn table(context: &mut Context<'_>, domains: &[FunnelDomain]) -> String {
     for FunnelDomain { domain, hosts, dns_problem, .. } in domains {
         dns_problem.iter().for_each(|problem| context.warn(&sanitize(problem)));
         for (position, host) in hosts.iter().enumerate() {
-            let status = Cell::good(host.problem.as_deref().unwrap_or("Funnel on"), host.problem.is_none());
+            let status = match &host.problem {
+                Some(problem) => Cell::colored(problem.as_str(), Color::Red),
+                None if host.verified => Cell::colored("serving", Color::Green),
+                None => Cell::colored("unverified", Color::Yellow),
+            };
             table.row(vec![
                 domain.as_str().into(),
                 host.name.as_str().into(),
@@ -73,6 +77,9 @@ fn table(context: &mut Context<'_>, domains: &[FunnelDomain]) -> String {
                 status,
             ]);
         }
+    }
+    if domains.iter().flat_map(|domain| &domain.hosts).any(|host| host.problem.is_none() && !host.verified) {
+        context.warn("an unverified node did not respond in time, or has not run the domain's command");
     }
     table.render(context.terminal.style())
 }

@@ -79,6 +79,19 @@ fn only_a_verified_node_is_listed_as_public() {
 }
 
 #[test]
+fn only_a_verified_host_is_listed_as_serving() {
+    for (problem, verified, shown) in
+        [(None, true, "serving"), (None, false, "unverified"), (Some("offline"), false, "offline")]
+    {
+        let host = json!({"id": "4", "name": "web", "problem": problem, "verified": verified});
+        let domains = json!({"domains": [{"domain": "app.example.org", "hosts": [host], "command": ""}]});
+        let output = call("funnel domains list").at(&Fake::responding(200, domains.to_string()));
+        assert!(output.out.trim_end().ends_with(shown), "{output:?}");
+        assert_eq!(output.err.contains("unverified"), shown == "unverified", "{output:?}");
+    }
+}
+
+#[test]
 fn status_does_not_call_untested_nodes_public() {
     for (state, shown) in
         [("ready", "Funnel on: 2 nodes."), ("failed", "Not public until an ingress is ready: 2 nodes.")]

@@ -27,14 +27,14 @@ pub struct Prober {
     api: LocalApi,
     slots: Semaphore,
     /// The time when the map was last cleared, which drops the entries of deleted nodes.
-    findings: Mutex<(Instant, HashMap<NodeId, LatestFinding>)>,
+    findings: Mutex<(Instant, HashMap<NodeId, NodeFindings>)>,
 }
 
-/// Locked while the node is probed, so that concurrent requests share one probe.
-type LatestFinding = Arc<tokio::sync::Mutex<Option<Finding>>>;
+/// The latest finding for each list of names and ports. Locked while the node is probed, so that concurrent requests
+/// share one probe, and a node with many domains takes only one slot.
+type NodeFindings = Arc<tokio::sync::Mutex<HashMap<Vec<(String, u16)>, Finding>>>;
 
 struct Finding {
-    sites: Vec<(String, u16)>,
     accepts: Option<bool>,
     /// Requests that started before this time use the finding.
     until: Instant,
@@ -51,9 +51,10 @@ impl Prober {
 
     /// Returns whether the node accepts any of these names and ports, or `None` if it could not be tested.
     pub async fn accepts(&self, host: &FunnelTarget, sites: Vec<(String, u16)>) -> Option<bool> {
-        let (started, latest) = (Instant::now(), self.latest(host.node));
-        let mut latest = latest.lock().await;
-        if let Some(finding) = latest.as_ref().filter(|finding| finding.sites == sites && started < finding.until) {
+        let (started, findings) = (Instant::now(), self.findings_of(host.node));
+        // Waiting is limited to the duration of one probe, because each of the node's domains may be queued.
+        let mut findings = timeout(SLOT_TIMEOUT + TIMEOUT, findings.lock()).await.ok()?;
+        if let Some(finding) = findings.get(&sites).filter(|finding| started < finding.until) {
             return finding.accepts;
         }
         let (accepts, lifetime) = match timeout(SLOT_TIMEOUT, self.slots.acquire()).await {
@@ -65,7 +66,7 @@ impl Prober {
             },
             Err(_) => (None, Duration::ZERO),
         };
-        *latest = Some(Finding { sites, accepts, until: Instant::now() + lifetime });
+        findings.insert(sites, Finding { accepts, until: Instant::now() + lifetime });
         accepts
     }
 
@@ -79,7 +80,7 @@ impl Prober {
         Ok(false)
     }
 
-    fn latest(&self, node: NodeId) -> LatestFinding {
+    fn findings_of(&self, node: NodeId) -> NodeFindings {
         let mut findings = self.findings.lock().unwrap_or_else(PoisonError::into_inner);
         if findings.0.elapsed() > REMEMBER_ACCEPTANCE {
             *findings = (Instant::now(), HashMap::new());
@@ -130,6 +131,8 @@ mod tests {
             ("web", 10000, "web:8443", Some(false), true),
             ("blog", 8443, "web:8443", Some(false), true),
             ("blog", 8443, "blog:443", Some(true), true),
+            ("app.example.org", 8443, "blog:443", Some(false), true),
+            ("blog", 8443, "blog:443", Some(true), false),
         ] {
             let connections = Cell::new(0);
             tokio::select! {

@@ -32,6 +32,8 @@ async fn own_domain_survives_its_host_and_a_replica() {
     curl.args(["curl", "-fsS", "--max-time", "30", "https://app.example.com/"]);
     let mut is_served = || output_of(&mut curl).as_deref() == Ok(PAGE);
     eventually("the first host serves it", TIMEOUT, &mut is_served).await;
+    let serving = || net.lan.cli(2, "funnel domains list").matches("serving").count();
+    eventually("both hosts pass the test", TIMEOUT, || serving() == 2).await;
     hosts[0].power_off();
     eventually("the standby serves it", TIMEOUT, &mut is_served).await;
     net.lan.replica(3).kill();

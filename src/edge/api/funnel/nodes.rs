@@ -10,8 +10,9 @@ use crate::rest::request::ReadState;
 use axum::extract::State;
 use quorumscale_admin::error::OperationError;
 use quorumscale_admin::formats;
+use quorumscale_admin::funnel::forwarding::{self, NotForwarded};
 use quorumscale_policy::PolicyView;
-use quorumscale_state::{IngressHealth, Node, NodeId, Owner, ReplicaId, State as View, funnel_domains};
+use quorumscale_state::{Node, NodeId, Owner, State as View, funnel_domains};
 use schemars::JsonSchema;
 use serde::Deserialize;
 use std::sync::Arc;
@@ -45,40 +46,20 @@ pub(crate) async fn list(
     Ok(Json(FunnelNodeList { nodes: futures::future::join_all(nodes).await, total: all.len() }))
 }
 
-/// Tests a node through this replica's ingress. Returns true if it accepted a connection, and false if that is unknown.
-async fn verify(options: &Options, view: &View, policy: &PolicyView, node: &Node) -> Result<bool, Blocked> {
-    policy.check_funnel(view, node)?;
-    let ports = policy.funnel_ports(view, node);
-    let port = *ports.first().ok_or(Blocked::NoPort)?;
-    if !has_forwarding_ingress(view, &ports) {
-        return Err(Blocked::NoIngress);
-    }
-    if !view.is_online(node.id) {
-        return Ok(false);
-    }
-    let host = policy.funnel_target(view, &view.domain_name(node).unwrap_or_default(), port)?;
-    let Some(probe) = &options.funnel_probe else { return Ok(false) };
-    let sites = public_sites(view, node, &host.name, &ports);
-    match probe(host, sites).await {
+/// Returns true if a node accepted a connection for its own name or a custom domain, and false if that is unknown.
+async fn verify(options: &Options, view: &View, node: &Node) -> Result<bool, Blocked> {
+    let own_name = view.domain_name(node).unwrap_or_default();
+    let mut names = vec![own_name.as_str()];
+    names.extend(funnel_domains::of_node(view, node.id).map(String::as_str));
+    match forwarding::accepts(options, view, node, &names).await? {
         Some(true) => Ok(true),
         Some(false) => Err(Blocked::Refusing),
         None => Ok(false),
     }
 }
 
-/// Returns the names and ports that are forwarded to a node, including those of its custom domains.
-fn public_sites(view: &View, node: &Node, own_name: &str, ports: &[u16]) -> Vec<(String, u16)> {
-    let mut names = vec![own_name];
-    for (domain, hosts) in funnel_domains::all(view) {
-        if hosts.iter().any(|other| other.node == node.id && other.was_chosen_with(&node.owner)) {
-            names.push(domain.as_str());
-        }
-    }
-    ports.iter().flat_map(|port| names.iter().map(move |name| ((*name).to_owned(), *port))).collect()
-}
-
 async fn describe(options: &Options, view: &View, policy: &PolicyView, node: &Node) -> FunnelNode {
-    let result = verify(options, view, policy, node).await;
+    let result = verify(options, view, node).await;
     FunnelNode {
         id: node.id.to_string(),
         name: node.given_name.clone(),
@@ -101,32 +82,13 @@ async fn describe(options: &Options, view: &View, policy: &PolicyView, node: &No
 #[derive(Debug, thiserror::Error)]
 enum Blocked {
     #[error(transparent)]
-    Denied(#[from] quorumscale_policy::FunnelDenied),
-    #[error("no ingress listens on a port that the policy allows for the node")]
-    NoPort,
-    #[error("no ingress is ready to forward connections: see the ingresses in Funnel's status")]
-    NoIngress,
+    NotForwarded(#[from] NotForwarded),
     #[error("the node does not serve its current name on an allowed port: run \"tailscale funnel\" on it again")]
     Refusing,
 }
 
 /// Returns the sorted IDs of the nodes that the policy permits and that an ingress forwards connections to.
 pub(crate) fn forwarded_to(view: &View, policy: &PolicyView) -> Vec<NodeId> {
-    let nodes = policy.published(view).filter(|node| has_forwarding_ingress(view, &policy.funnel_ports(view, node)));
+    let nodes = policy.published(view).filter(|node| forwarding::ports(view, policy, node).is_ok());
     nodes.map(|node| node.id).collect()
-}
-
-fn has_forwarding_ingress(view: &View, ports: &[u16]) -> bool {
-    let forwarding = view.replicas().filter(|replica| is_forwarding(view, replica.id));
-    let mut reports = forwarding.filter_map(|replica| view.ingress_report(replica.id));
-    reports.any(|report| report.ports.iter().any(|port| ports.contains(port)))
-}
-
-/// Returns true if a replica's ingress forwards the connections that reach it, even if public DNS doesn't list it.
-fn is_forwarding(view: &View, replica: ReplicaId) -> bool {
-    let is_running = matches!(
-        view.ingress_health(replica),
-        IngressHealth::Healthy | IngressHealth::NoAddress | IngressHealth::Problem(_)
-    );
-    is_running && view.ingress_node(replica).is_some_and(|node| view.is_online(node.id) && !view.is_locked_out(node.id))
 }

@@ -159,6 +159,39 @@ async fn lists_distinguish_public_and_blocked_nodes() {
 }
 
 #[tokio::test]
+async fn host_is_verified_only_if_it_accepts_the_domain() {
+    let world = enabled().await;
+    let policy = r#"{"tagOwners": {"tag:web": []}, "nodeAttrs": [{"target": ["tag:web"], "attr": ["funnel"]}]}"#;
+    world.ok("PUT", "/policy", json!({"policy": policy})).await;
+    publish(&world, "web").await;
+    // Replica 2 has no ingress node, so it doesn't forward its ports. Without addresses, DNS is not queried.
+    world.cluster.write(Command::ReplicaUp(replica(2, 7))).await.unwrap();
+    report(&world, 2, IngressReport { addresses: Vec::new(), ..ingress_report(2, 7) }).await;
+
+    for (ports, served, verified, problem) in [
+        (vec![443], Some("app.example.org"), true, None),
+        (vec![443], None, false, None),
+        (vec![443], Some("web.example.com"), false, None),
+        (vec![443], Some("other.example.org"), false, Some("does not serve the domain")),
+        (vec![8443], Some("app.example.org"), false, Some("does not serve the domain")),
+        (vec![], Some("app.example.org"), false, Some("no ingress is ready")),
+    ] {
+        report(&world, 1, IngressReport { ports, addresses: Vec::new(), ..ingress_report(1, 7) }).await;
+        let probe: quorumscale_api::FunnelProbe = Arc::new(move |_, sites: Vec<(String, u16)>| {
+            Box::pin(std::future::ready(served.map(|name| sites.contains(&(name.to_owned(), 443)))))
+        });
+        let api = router(Options { funnel_probe: Some(probe), ..world.options.clone() });
+        let world = World { api, ..world.clone() };
+        let domain = world.ok("PUT", "/funnel/domains/app.example.org", json!({"nodeIds": ["2"]})).await;
+        let host = &domain["hosts"][0];
+        assert_eq!(host["verified"], verified, "{served:?}: {host}");
+        let reported = host["problem"].as_str();
+        assert_eq!(reported.is_some(), problem.is_some(), "{served:?}: {host}");
+        assert!(reported.unwrap_or_default().contains(problem.unwrap_or_default()), "{served:?}: {host}");
+    }
+}
+
+#[tokio::test]
 async fn preview_of_a_new_name_shows_the_funnel_that_stops() {
     let world = enabled().await;
     publish(&world, "web").await;

@@ -1,5 +1,6 @@
 //! Maps custom domains to nodes, and checks that visitors can reach them.
 
+use super::forwarding::{self, NotForwarded};
 use crate::error::OperationError;
 use crate::{Options, edit_feature, formats};
 use quorumscale_cluster::WriteContext;
@@ -40,6 +41,10 @@ pub struct FunnelDomainHost {
     pub name: String,
     /// Why the node cannot serve the domain.
     pub problem: Option<String>,
+    /// Whether the node accepted a test connection for the domain in the last minute. False without a `problem` if the
+    /// responding replica could not reach it in time, or if it accepts only its own name.
+    #[serde(default)]
+    pub verified: bool,
 }
 
 pub async fn all(options: &Options, view: &View) -> FunnelDomains {
@@ -87,19 +92,28 @@ pub async fn delete(options: &Options, ctx: WriteContext, domain: &str) -> Resul
 }
 
 async fn describe(options: &Options, view: &View, domain: &str) -> FunnelDomain {
-    let hosts = funnel_domains::hosts(view, domain).iter().map(|host| FunnelDomainHost {
-        id: host.node.to_string(),
-        name: view.node(host.node).map_or(format!("node {}", host.node), |node| node.given_name.clone()),
-        problem: check_host(options, view, host).err().map(|problem| problem.to_string()),
-    });
-    let (hosts, target) = (hosts.collect(), format!("{domain}:443"));
+    let hosts: Vec<_> =
+        funnel_domains::hosts(view, domain).iter().map(|host| describe_host(options, view, domain, host)).collect();
+    let (hosts, dns_problem) =
+        futures::future::join(futures::future::join_all(hosts), dns_problem(options, view, domain)).await;
+    let target = format!("{domain}:443");
     let config = json!({
         "TCP": {"443": {"HTTPS": true}},
         "Web": {&target: {"Handlers": {"/": {"Proxy": "http://127.0.0.1:3000"}}}},
         "AllowFunnel": {&target: true},
     });
     let command = format!("echo '{config}' | sudo tailscale serve set-raw");
-    FunnelDomain { domain: domain.into(), hosts, dns_problem: dns_problem(options, view, domain).await, command }
+    FunnelDomain { domain: domain.into(), hosts, dns_problem, command }
+}
+
+async fn describe_host(options: &Options, view: &View, domain: &str, host: &DomainHost) -> FunnelDomainHost {
+    let result = verify(options, view, domain, host).await;
+    FunnelDomainHost {
+        id: host.node.to_string(),
+        name: view.node(host.node).map_or(format!("node {}", host.node), |node| node.given_name.clone()),
+        verified: matches!(result, Ok(true)),
+        problem: result.err().map(|problem| problem.to_string()),
+    }
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -112,26 +126,43 @@ enum HostProblem {
     Offline,
     #[error("this node is not running a Funnel yet")]
     NotServing,
+    #[error(transparent)]
+    NotForwarded(#[from] NotForwarded),
+    #[error("this node does not serve the domain on an allowed port: run the domain's command on it")]
+    Refusing,
 }
 
-fn check_host(options: &Options, view: &View, host: &DomainHost) -> Result<(), HostProblem> {
+/// Returns true if a host accepted a connection for the domain, and false if the test was inconclusive.
+async fn verify(options: &Options, view: &View, domain: &str, host: &DomainHost) -> Result<bool, HostProblem> {
     let node = host.resolve(view).ok_or(HostProblem::Gone)?;
     options.policies.in_force(view).check_funnel(view, node)?;
-    match (view.is_online(node.id), view.runs_funnel(node.id)) {
-        (false, _) => Err(HostProblem::Offline),
-        (_, false) => Err(HostProblem::NotServing),
-        _ => Ok(()),
+    if !view.is_online(node.id) {
+        return Err(HostProblem::Offline);
     }
+    if !view.runs_funnel(node.id) {
+        return Err(HostProblem::NotServing);
+    }
+    let accepts = forwarding::accepts(options, view, node, &[domain]).await?;
+    if accepts != Some(false) {
+        return Ok(accepts.is_some());
+    }
+    // The ingress falls back to the node's own name. That serves the domain only if a proxy behind
+    // `tailscale funnel --tcp` has its certificate, which an empty connection doesn't show.
+    let own_name = view.domain_name(node).unwrap_or_default();
+    let fallback = forwarding::accepts(options, view, node, &[own_name.as_str()]).await?;
+    if fallback == Some(false) { Err(HostProblem::Refusing) } else { Ok(false) }
 }
 
 async fn dns_problem(options: &Options, view: &View, domain: &str) -> Option<String> {
+    let ours: Vec<_> =
+        view.replicas().filter_map(|it| view.ingress_report(it.id)).flat_map(|it| it.addresses.clone()).collect();
+    if ours.is_empty() {
+        return Some("no replica has a public address for Funnel yet".into());
+    }
     let provider = options.settings.config(view).https.provider;
     let found = quorumscale_dns::public_name::addresses(domain, provider.as_ref()).await;
     let (is_unknown, found) = (found.is_none(), found.unwrap_or_default());
-    let ours: Vec<_> =
-        view.replicas().filter_map(|it| view.ingress_report(it.id)).flat_map(|it| it.addresses.clone()).collect();
     let problem = match (found.iter().find(|ip| !ours.contains(ip)), ours.iter().find(|ip| !found.contains(ip))) {
-        _ if ours.is_empty() => return Some("no replica has a public address for Funnel yet".into()),
         _ if is_unknown => "does not resolve on this replica, and no name server has an answer".into(),
         _ if found.is_empty() => "does not resolve".into(),
         (Some(other), _) => format!("points at {other}, which is not a replica"),

@@ -2,6 +2,7 @@
 
 mod attribute;
 pub mod domains;
+pub mod forwarding;
 mod setup;
 
 pub use setup::Setup;

@@ -15,6 +15,8 @@ import { machineNamed } from "../machines/requests.js";
 
 /** @typedef {import("../../../api").V1["FunnelDomain"]} Domain */
 
+const UNVERIFIED = "Unverified: it did not respond in time, or has not run the domain's command.";
+
 /**
  * @param {Domain[]} domains
  * @param {boolean} canWrite
@@ -22,9 +24,9 @@ import { machineNamed } from "../machines/requests.js";
  */
 export function customDomains(domains, canWrite, reload) {
   const rows = domains.map((it) => [
-    cell(statusDot(it.dnsProblem ? "warn" : "good", it.domain), it.dnsProblem),
-    it.hosts.map(({ name, problem }, n) =>
-      cell(statusDot(problem ? "warn" : "good", name, n > 0 && " (standby)"), problem),
+    cell(statusDot(isServed(it) ? "good" : "warn", it.domain), it.dnsProblem),
+    it.hosts.map(({ name, problem, verified }, n) =>
+      cell(statusDot(verified ? "good" : "warn", name, n > 0 && " (standby)"), !verified && (problem ?? UNVERIFIED)),
     ),
     menu(`Actions for ${it.domain}`, [
       { label: "Show the steps", icon: "terminal", action: () => showSteps(it) },
@@ -41,6 +43,9 @@ export function customDomains(domains, canWrite, reload) {
     pagedTable(["Domain", "Machines", ""], rows, "Publish a machine under a name such as app.example.org."),
   );
 }
+
+/** @param {Domain} domain */
+const isServed = ({ dnsProblem, hosts }) => !dnsProblem && hosts.some(({ verified }) => verified);
 
 /** @param {Domain} [domain] */
 const hostNames = (domain) => domain?.hosts.map(({ name }) => name).join(",");
