@@ -29,9 +29,8 @@ pub(super) fn status(context: &Context<'_>, status: &FunnelStatus) -> String {
         paragraphs.push(HOW_TO_PUBLISH.into());
     }
     if status.published > 0 {
-        let label = if ready > 0 { "Funnel on" } else { "Not public until an ingress is ready" };
         paragraphs.push(format!(
-            "{label}: {}. To test which are public, run: {program} funnel list",
+            "Funnel on: {}. To test which are public, run: {program} funnel list",
             node_count(status.published)
         ));
     }

@@ -92,13 +92,12 @@ fn only_a_verified_host_is_listed_as_serving() {
 }
 
 #[test]
-fn status_does_not_call_untested_nodes_public() {
-    for (state, shown) in
-        [("ready", "Funnel on: 2 nodes."), ("failed", "Not public until an ingress is ready: 2 nodes.")]
-    {
+fn status_does_not_call_untested_nodes_public_or_private() {
+    // A failed ingress can still forward the connections that reach its open ports.
+    for state in ["ready", "failed"] {
         let mut response = status(state);
         response["published"] = json!(2);
         let output = call("funnel status").at(&Fake::responding(200, response.to_string()));
-        assert!(output.out.contains(shown), "{output:?}");
+        assert!(output.out.contains("Funnel on: 2 nodes. To test which are public"), "{output:?}");
     }
 }
