@@ -65,6 +65,13 @@ pub fn is_secret(field: &str) -> bool {
 }
 
 impl Config {
+    /// Returns true for the names of the control server and the relay, which are never forwarded to a node.
+    pub fn is_own_name(&self, name: &str) -> bool {
+        let trusted = self.get(crate::key::TRUSTED_HOSTS);
+        let others = self.derp.server.iter().map(|relay| &relay.host_name).chain(&trusted);
+        others.map(String::as_str).chain([self.server_url.host()]).any(|own| own.eq_ignore_ascii_case(name))
+    }
+
     /// Returns the provider through which nodes get their certificates.
     pub fn provider_for_nodes(&self) -> Option<&DnsProvider> {
         self.https.provider.as_ref().filter(|_| self.https.for_nodes)

@@ -6,7 +6,7 @@ use crate::meters::{self, Outcome};
 use crate::tailscaled::{self, LocalApi, Upgraded};
 use crate::{Environment, applications, pipe, tunnel};
 use quorumscale_apps::Arrival;
-use quorumscale_config::{Config, FunnelLimits, key};
+use quorumscale_config::{Config, FunnelLimits};
 use quorumscale_limits::SourceNetwork;
 use quorumscale_policy::FunnelTarget;
 use quorumscale_state::{apps, funnel_domains};
@@ -68,7 +68,7 @@ impl Router {
     /// must not be able to distinguish a private node from one that doesn't exist.
     pub fn site(&self, name: &str, port: u16) -> Option<Site> {
         let name = name.trim_end_matches('.').to_ascii_lowercase();
-        if is_own_name(&self.env.config.borrow(), &name) {
+        if self.env.config.borrow().is_own_name(&name) {
             return None;
         }
         let state = self.env.cluster.view();
@@ -190,13 +190,6 @@ pub fn limits(config: &Config) -> FunnelLimits {
     let files = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
     let share = usize::try_from(files / FILES_PER_CONNECTION).unwrap_or(usize::MAX);
     FunnelLimits { total: config.funnel.limits.total.min(share), ..config.funnel.limits }
-}
-
-/// Returns true for the names of the control server and the relay, which a node must not be able to take over.
-fn is_own_name(config: &Config, name: &str) -> bool {
-    let trusted = config.get(key::TRUSTED_HOSTS);
-    let others = config.derp.server.iter().map(|relay| &relay.host_name).chain(&trusted);
-    others.map(String::as_str).chain([config.server_url.host()]).any(|own| own.eq_ignore_ascii_case(name))
 }
 
 fn configure(stream: &TcpStream) {

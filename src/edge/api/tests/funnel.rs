@@ -192,6 +192,25 @@ async fn host_is_verified_only_if_it_accepts_the_domain() {
 }
 
 #[tokio::test]
+async fn names_that_the_ingress_never_forwards_are_refused() {
+    let world = enabled().await;
+    publish(&world, "web").await;
+    report(&world, 1, IngressReport { addresses: Vec::new(), ..ingress_report(1, 7) }).await;
+    world.ok("PUT", "/funnel/domains/old.example.org", json!({"nodeIds": ["2"]})).await;
+    let config = quorumscale_config::Config::of_text("trusted_hosts: [old.example.org, new.example.org]");
+    let settings = quorumscale_settings::TailnetSettings::new(world.cluster.clone(), config);
+    let world = World { api: router(Options { settings, ..world.options.clone() }), ..world };
+
+    let (_, error) = world.error("PUT", "/funnel/domains/new.example.org", json!({"nodeIds": ["2"]})).await;
+    assert!(error.contains("belongs to the tailnet or its server"), "{error}");
+    let app = json!({"name": "wiki", "domain": "new.example.org", "targets": ["web:80"]});
+    let (_, error) = world.error("POST", "/apps", app).await;
+    assert!(error.contains("is the server's name"), "{error}");
+    let host = &world.ok("GET", "/funnel/domains", Value::Null).await["domains"][0]["hosts"][0];
+    assert!(host["problem"].as_str().unwrap().contains("trusted_hosts"), "{host}");
+}
+
+#[tokio::test]
 async fn preview_of_a_new_name_shows_the_funnel_that_stops() {
     let world = enabled().await;
     publish(&world, "web").await;

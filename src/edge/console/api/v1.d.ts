@@ -877,6 +877,7 @@ export interface components {
       id: string;
       name: string;
       problem: string | null;
+      verified: boolean;
     };
     FunnelDomains: {
       domains: components["schemas"]["FunnelDomain"][];
@@ -1025,6 +1026,7 @@ export interface components {
       name: string;
       nodes: number;
       nodesOnline: number;
+      overwritten: string[];
       quotas: components["schemas"]["TailnetQuotas"] | null;
       storedBytes: number | null;
       users: number;

@@ -71,7 +71,7 @@ async fn try_put(
     }
     let old = existing.map(|name| find(&view, name)).transpose()?;
     let put = request.command(&view, old.map(AsRef::as_ref))?;
-    if options.settings.config(&view).server_url.host() == put.spec.domain.as_str() {
+    if options.settings.config(&view).is_own_name(put.spec.domain.as_str()) {
         return Err(OperationError::conflict(format!("{} is the server's name: choose another", put.spec.domain)));
     }
     let name = put.name.clone();

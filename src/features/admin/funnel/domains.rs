@@ -71,7 +71,7 @@ pub async fn set(
     let name = domain.to_string();
     let problem = if !super::is_public(&name) || name.contains(['*', '_']) || name.parse::<std::net::IpAddr>().is_ok() {
         "is not a public host name: use one such as app.example.org"
-    } else if domain.within(view.base_domain()).is_some() || options.settings.config(&view).server_url.host() == name {
+    } else if domain.within(view.base_domain()).is_some() || options.settings.config(&view).is_own_name(&name) {
         "belongs to the tailnet or its server: choose another name"
     } else if nodes.is_empty() || (1..nodes.len()).any(|at| nodes[..at].contains(&nodes[at])) {
         "needs one or more different nodes"
@@ -122,6 +122,8 @@ enum HostProblem {
     Gone,
     #[error(transparent)]
     Denied(#[from] FunnelDenied),
+    #[error("the server or its relay uses this name: remove it from trusted_hosts, or choose another domain")]
+    OwnName,
     #[error("this node is offline")]
     Offline,
     #[error("this node is not running a Funnel yet")]
@@ -134,6 +136,9 @@ enum HostProblem {
 
 /// Returns true if a host accepted a connection for the domain, and false if the test was inconclusive.
 async fn verify(options: &Options, view: &View, domain: &str, host: &DomainHost) -> Result<bool, HostProblem> {
+    if options.settings.config(view).is_own_name(domain) {
+        return Err(HostProblem::OwnName);
+    }
     let node = host.resolve(view).ok_or(HostProblem::Gone)?;
     options.policies.in_force(view).check_funnel(view, node)?;
     if !view.is_online(node.id) {
