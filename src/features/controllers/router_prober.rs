@@ -24,7 +24,8 @@ use futures::stream::{FuturesUnordered, StreamExt};
 use quorumscale_cluster::Cluster;
 use quorumscale_config::RouterProbing;
 use quorumscale_netmap::Hub;
-use quorumscale_state::{Command, NodeId, Probe, SessionId, State};
+use quorumscale_state::{Command, Node, NodeId, Probe, SessionId, State};
+use std::cell::LazyCell;
 use std::collections::BTreeSet;
 use std::time::Duration;
 use tokio::time::MissedTickBehavior;
@@ -84,8 +85,10 @@ fn changed_results(view: &State, probes: Vec<Option<Probe>>, may_mark: bool) -> 
 /// the routes of those routers would be reported as unavailable until they reconnect.
 fn probed_nodes(view: &State) -> BTreeSet<NodeId> {
     let mut nodes = view.failover_candidates();
-    let routers = view.unavailable_routes().into_iter().flat_map(|route| view.routers(route));
-    nodes.extend(routers.filter(|node| marked_session(view, *node).is_some()));
+    let unavailable = LazyCell::new(|| view.unavailable_routes());
+    let marked = view.sessions().filter_map(|it| view.node(it.node).filter(|node| node.silent_in == Some(it)));
+    let is_needed = |node: &Node| view.effective_routes(node).iter().any(|route| unavailable.contains(route));
+    nodes.extend(marked.filter(|node| is_needed(node)).map(|node| node.id));
     nodes
 }
 

@@ -7,7 +7,7 @@ use crate::view::members;
 use crate::{Authorized, Done, Node, NodeId, Outcome, Owner, Probe, Refused, State, table};
 use ipnet::IpNet;
 use quorumscale_tailcfg::MAX_ANNOUNCED;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::num::NonZeroU64;
 use std::sync::Arc;
@@ -47,9 +47,13 @@ impl State {
             let has_access = |node: &&Arc<Node>| self.authorize_applied(node).is_ok();
             self.node(id).filter(has_access).is_some_and(|node| node.wireguard.is_some() || self.is_reached(id))
         };
-        let mut routes: BTreeSet<_> = self.indexes.router.iter().map(|(route, _)| *route).collect();
-        routes.retain(|route| !self.routers(*route).any(works));
-        routes
+        // An app connector has thousands of routes, so each router is checked only once.
+        let mut checked = BTreeMap::new();
+        let entries = Vec::from_iter(self.indexes.router.iter().copied());
+        let of_routes = entries.chunk_by(|(one, _), (other, _)| one == other);
+        let mut is_served =
+            |all: &[(IpNet, NodeId)]| all.iter().any(|(_, id)| *checked.entry(*id).or_insert_with(|| works(*id)));
+        of_routes.filter(|all| !is_served(all)).map(|all| all[0].0).collect()
     }
 
     /// Returns the nodes that share an approved subnet route with another node, and can therefore fail over.
