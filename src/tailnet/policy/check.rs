@@ -119,7 +119,7 @@ impl Policy {
             check_rules_remain(policy, document, state);
             super::recording::warn_about_recorders(document, state);
             if policy.has_tests() && document.error_count() == 0 {
-                policy.run_tests(&Tailnet::for_tests(state, policy), state, budget, document)?;
+                policy.run_tests(Tailnet::for_tests(state, policy), state, budget, document)?;
             }
             Ok(())
         })

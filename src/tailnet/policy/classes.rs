@@ -4,6 +4,7 @@
 //! the source lists that include the class, and nothing is recompiled.
 
 mod budgeted;
+mod external;
 mod reclassify;
 mod stamped;
 
@@ -18,6 +19,7 @@ use super::ssh_forwarding::Precautions;
 use super::tailnet::{Device, PolicyService, PolicyUser, Tailnet};
 use super::user_index::UserIndex;
 use super::wire_filter::ClassFilter;
+use external::ExternalRanges;
 use imbl::{OrdMap, OrdSet, Vector};
 use quorumscale_state::{NodeId, ServiceName, UserId};
 use quorumscale_util::id_map::IdMap;
@@ -55,8 +57,7 @@ pub(super) struct Classes {
     /// node affects the rules of many classes, and copying all stamps is cheaper than copying those classes.
     stamps: Arc<Vec<u64>>,
     sources: Vector<Arc<SourceSet>>,
-    /// The ranges outside [`TAILNET`] that `*` includes as a source, each with the number of nodes that contribute it.
-    external_ranges: OrdMap<Range, u32>,
+    external_ranges: ExternalRanges,
     /// Each user's classes, for users whose nodes have per-user rules.
     own_classes: OrdMap<UserId, Vec<ClassId>>,
     empty: usize,
@@ -119,7 +120,7 @@ impl Classes {
             classes: IdMap::default(),
             stamps: Arc::default(),
             sources,
-            external_ranges: OrdMap::new(),
+            external_ranges: ExternalRanges::default(),
             own_classes: OrdMap::new(),
             empty: 0,
         }
@@ -246,8 +247,8 @@ impl Classes {
     }
 
     /// Returns the ranges outside [`TAILNET`] that `*` includes as a source.
-    pub fn external_ranges(&self) -> impl Iterator<Item = &Range> {
-        self.external_ranges.keys()
+    pub fn external_ranges(&self) -> std::slice::Iter<'_, Range> {
+        self.external_ranges.sorted(|id| &self.classified(id).expect("only classified nodes have ranges").device).iter()
     }
 
     pub fn source(&self, source: usize) -> &Arc<SourceSet> {
@@ -322,7 +323,7 @@ impl Classes {
         if !spec.any {
             return SourceList::merged(spec.everywhere, &spec.ranges);
         }
-        let external_ranges = self.external_ranges.keys().copied();
+        let external_ranges = self.external_ranges().copied();
         SourceList::new(spec.everywhere, spec.ranges.iter().copied().chain(TAILNET).chain(external_ranges).collect())
     }
 
@@ -365,7 +366,8 @@ impl Classes {
         } else {
             self.routers.remove(&id);
         }
-        self.count_external_ranges(old.as_deref(), new.as_deref(), stale);
+        let [before, after] = [&old, &new].map(|it| it.as_ref().map(|it| &it.device));
+        stale.external_ranges |= self.external_ranges.update(id, before, after);
         let same_identity = old.as_deref().zip(new.as_deref());
         let same_identity =
             same_identity.filter(|(a, b)| a.device.ips == b.device.ips && a.device.owner == b.device.owner);
@@ -398,34 +400,6 @@ impl Classes {
             }
             let own = class.traits.own.and_then(|user| self.own_classes.get(&user));
             own.into_iter().flatten().for_each(|class| stale.classes.set(*class));
-        }
-    }
-
-    /// Updates the ranges that `*` includes as a source: all routed subnets, and node addresses outside the standard
-    /// ranges.
-    fn count_external_ranges(
-        &mut self,
-        old: Option<&ClassifiedDevice>,
-        new: Option<&ClassifiedDevice>,
-        stale: &mut StaleClasses,
-    ) {
-        let of = |classified: Option<&ClassifiedDevice>| {
-            classified.map(|classified| external_ranges(&classified.device)).unwrap_or_default()
-        };
-        let (old, new) = (of(old), of(new));
-        for range in old.difference(&new) {
-            let count = self.external_ranges.get(range).copied().unwrap_or_default();
-            if count > 1 {
-                self.external_ranges.insert(*range, count - 1);
-            } else {
-                self.external_ranges.remove(range);
-                stale.external_ranges = true;
-            }
-        }
-        for range in new.difference(&old) {
-            let count = self.external_ranges.get(range).copied().unwrap_or_default();
-            self.external_ranges.insert(*range, count + 1);
-            stale.external_ranges |= count == 0;
         }
     }
 
@@ -514,9 +488,4 @@ impl Classes {
 
 fn new_stamp() -> u64 {
     NEXT_STAMP.fetch_add(1, Ordering::Relaxed)
-}
-
-fn external_ranges(device: &Device) -> BTreeSet<Range> {
-    let outside = device.ips.iter().filter(|ip| !TAILNET.iter().any(|range| range.contains(**ip)));
-    device.routes.iter().map(|route| Range::from(*route)).chain(outside.map(|ip| Range::from(*ip))).collect()
 }

@@ -127,7 +127,7 @@ fn evaluate(policy: &str, tailnet: &Tailnet, domains: &BTreeSet<String>) -> Resu
             return Ok(());
         }
         let state = quorumscale_state::State::default();
-        policy.run_tests(tailnet, &state, &Budget::of(&state), document)
+        policy.run_tests(tailnet.clone(), &state, &Budget::of(&state), document)
     });
     Ok(PolicyView::new(Arc::new(diagnosis.policy?), tailnet.clone()))
 }

@@ -48,7 +48,7 @@ fn tags(name: &str) -> Owner {
 }
 
 fn machine(os: &str) -> MachineAttributes {
-    MachineAttributes([("node:os".to_owned(), AttributeValue::Text(os.into()))].into())
+    MachineAttributes(std::sync::Arc::new([("node:os".to_owned(), AttributeValue::Text(os.into()))].into()))
 }
 
 fn view(policy: &str, devices: Vec<Device>) -> PolicyView {

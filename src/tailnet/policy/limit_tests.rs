@@ -292,6 +292,20 @@ fn products_of_classes_and_rules_are_counted() {
 }
 
 #[test]
+fn products_of_nodes_and_test_attributes_are_counted() {
+    let attributes = object(2000, |n| (format!("custom:a{n}"), json!(true)));
+    let policy = json!({
+        "tagOwners": object(500, |n| (format!("tag:t{n}"), json!([]))),
+        "postures": {"posture:p": ["custom:a0 == true"]},
+        "grants": [{"src": ["tag:t0"], "dst": ["tag:t1"], "ip": ["80"], "srcPosture": ["posture:p"]}],
+        "tests": [{"src": "tag:t0", "srcPostureAttrs": attributes, "accept": ["tag:t1:80"]}],
+    });
+    let budget = Budget::with_limits(1 << 30, 1 << 30);
+    Policy::check_within(&policy.to_string(), &State::default(), &budget).expect("a valid policy");
+    assert!(budget.steps() > 500 * 2000, "{}", budget.steps());
+}
+
+#[test]
 fn names_in_recorded_ssh_rules_are_counted() {
     let (nodes, tags) = (40, 300);
     let users: Vec<String> = (0..nodes).map(|n| format!("u{n}")).collect();

@@ -70,7 +70,7 @@ impl Policy {
     /// Runs the tests, and reports the failures to the document. Fails only if the budget is exceeded.
     pub(super) fn run_tests(
         &self,
-        tailnet: &Tailnet,
+        tailnet: Tailnet,
         state: &State,
         budget: &Budget,
         document: &Document,
@@ -95,7 +95,7 @@ impl Policy {
     /// Runs the tests, and returns the result of each assertion in the order of the document.
     pub(super) fn assertions(
         &self,
-        tailnet: &Tailnet,
+        tailnet: Tailnet,
         state: &State,
         budget: &Budget,
     ) -> Result<Vec<Assertion<'_>>, PolicyError> {
@@ -120,10 +120,7 @@ impl Policy {
             let posture_attrs = posture_attrs.cloned().unwrap_or_default();
             let devices =
                 tailnet.devices.iter().map(|it| Device { posture_attrs: posture_attrs.clone(), ..it.clone() });
-            // Each node gets a copy of the attributes.
-            let copies = budget.fits(tailnet.devices.len() * posture_attrs.0.len() * posture_attrs.weight() * 32);
-            let classes =
-                copies.and_then(|()| Classes::within(budget, self, &names, &users, devices, &tailnet.services));
+            let classes = Classes::within(budget, self, &names, &users, devices, &tailnet.services);
             let classes = classes.map_err(|over| stopped(tests[0], over))?;
             let runner = Runner::new(self, &classes, state, missing_services, budget);
             for test in tests {

@@ -77,13 +77,13 @@ pub(super) enum AttributeValue {
     Addresses(String, Arc<IpSet>),
 }
 
-/// The posture attributes of a node.
+/// The posture attributes of a node. Cloning is cheap.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct MachineAttributes(pub BTreeMap<String, AttributeValue>);
+pub(super) struct MachineAttributes(pub Arc<BTreeMap<String, AttributeValue>>);
 
 /// Returns the `node:` attributes that a node's client reported, as postures see them.
 pub fn reported_attributes(node: &Node) -> BTreeMap<String, Value> {
-    let attributes = MachineAttributes::reported(node).0.into_iter();
+    let attributes = MachineAttributes::reported(node).into_iter();
     attributes.filter_map(|(name, value)| Some((name, value.to_json()?))).collect()
 }
 
@@ -92,18 +92,18 @@ impl MachineAttributes {
     pub fn of(state: &State, node: &Node, policy: &Policy) -> Self {
         let mut all = Self::reported(node);
         if let Some(address) = state.public_address(node.id).filter(|_| policy.tests_public_address) {
-            all.0.insert(PUBLIC_ADDRESS.into(), AttributeValue::Text(address.to_string()));
+            all.insert(PUBLIC_ADDRESS.into(), AttributeValue::Text(address.to_string()));
         }
         for (name, attribute) in state.posture_attributes(node.id) {
             if policy.tested_attributes.get(name).is_some_and(|config| config.trusts(attribute)) {
-                all.0.insert(name.to_string(), AttributeValue::Custom(attribute.value.clone()));
+                all.insert(name.to_string(), AttributeValue::Custom(attribute.value.clone()));
             }
         }
-        all
+        Self(Arc::new(all))
     }
 
     /// Returns the attributes that the node's client reported (docs/contributing/protocol.md, "Hostinfo").
-    fn reported(node: &Node) -> Self {
+    fn reported(node: &Node) -> BTreeMap<String, AttributeValue> {
         let reported = node.hostinfo.fields(&["OSVersion", "AllowsUpdate", "StateEncrypted"]);
         let mut posture_attrs = BTreeMap::new();
         let mut add = |name: &str, attr_value: Option<AttributeValue>| {
@@ -118,7 +118,7 @@ impl MachineAttributes {
         add("node:tsReleaseTrack", release_track(version).and_then(text));
         add("node:tsAutoUpdate", Some(AttributeValue::Bool(reported["AllowsUpdate"].as_bool().unwrap_or(false))));
         add("node:tsStateEncrypted", reported["StateEncrypted"].as_bool().map(AttributeValue::Bool));
-        Self(posture_attrs)
+        posture_attrs
     }
 
     /// Returns the relative cost of comparing the longest attribute.
@@ -288,7 +288,7 @@ mod tests {
     fn missing_attribute_meets_only_not_set() {
         let condition = |test: AttributeTest| vec![Condition { attribute: "node:os".into(), test }];
         let (none, mac) =
-            (MachineAttributes::default(), MachineAttributes([("node:os".to_owned(), text("macos"))].into()));
+            (MachineAttributes::default(), MachineAttributes(Arc::new([("node:os".to_owned(), text("macos"))].into())));
         for (test, of_none, of_mac) in [
             (AttributeTest::IsSet, false, true),
             (AttributeTest::NotSet, true, false),

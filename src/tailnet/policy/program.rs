@@ -8,8 +8,9 @@ use super::posture::Postures;
 use super::ranges::{INTERNET, Range};
 use super::selector::{Selector, Selectors};
 use super::selector_set::SelectorSet;
+use foldhash::HashMap;
 use quorumscale_state::{Tag, UserId};
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// Pairs of capabilities. Granting the first also grants the second in the opposite direction.
@@ -39,12 +40,12 @@ pub(super) struct Program {
 /// The classes seen so far. A class never changes its number.
 #[derive(Debug, Default)]
 pub(super) struct KnownClasses {
-    by_key: BTreeMap<DeviceKey, (usize, Arc<ClassTraits>)>,
+    by_key: HashMap<DeviceKey, (usize, Arc<ClassTraits>)>,
     numbers: BitSet,
 }
 
 /// The properties that determine a node's class.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct DeviceKey {
     bits: BitSet,
     /// The node's user, if a per-user rule such as `autogroup:self` applies.
@@ -53,7 +54,7 @@ struct DeviceKey {
 }
 
 /// The source sets that a node serves as a host of services, apart from those that may reach every node.
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct Hosting {
     /// The source sets that may send packets to one of the services.
     pub users: BitSet,
@@ -224,8 +225,8 @@ impl Program {
             names: &policy.names,
             program: Self::default(),
             known: BTreeMap::new(),
-            shared_sources: HashMap::new(),
-            address_selectors: HashMap::new(),
+            shared_sources: HashMap::default(),
+            address_selectors: HashMap::default(),
         };
         match &policy.rules {
             _ if policy.closed => {}
@@ -280,6 +281,11 @@ impl Program {
         rules
     }
 
+    /// Like [`Program::ssh_rules_for`], but returns the rules themselves.
+    pub fn enforced_ssh_rules(&self, bits: &BitSet) -> impl Iterator<Item = &CompiledSshRule> + use<'_> {
+        self.ssh_rules_for(bits).into_iter().map(|number| &self.ssh[number])
+    }
+
     fn traits(&self, key: &DeviceKey) -> ClassTraits {
         let bits = &key.bits;
         let rules = self.rules_for(bits);
@@ -288,7 +294,7 @@ impl Program {
             SourceMatch::Sources(_) => false,
         };
         let self_rules: Vec<usize> = self.index.self_rules.iter().filter(own).copied().collect();
-        let ssh = self.ssh_rules_for(bits).into_iter().map(|number| &self.ssh[number]);
+        let ssh = self.enforced_ssh_rules(bits);
         let is_part = |index: &&usize| self.rules[**index].targets.iter().any(|target| target.is_at(bits));
         let source = |index: &usize| self.rules[*index].source();
         ClassTraits {
@@ -380,6 +386,7 @@ impl SelectorIndex {
             add(&mut index.ssh_by_selector, &mut compiled.destinations.iter(), number);
             if compiled.has_own_entries() {
                 add(&mut index.ssh_by_selector, &mut compiled.source_owners.iter(), number);
+                add(&mut index.ssh_by_selector, &mut program.sources[compiled.source].owners.iter(), number);
                 compiled.source_owners.iter().for_each(|selector| index.with_own_rules.set(selector));
             }
         }

@@ -149,7 +149,8 @@ impl<'c> Reachability<'c> {
 
     fn has_posture(&self, ip: IpAddr, postures: &Postures, budget: &Budget) -> Result<bool, OverBudget> {
         let Some(classified) = self.devices.get(&ip) else { return Ok(false) };
-        budget.spend(10 * posture::weight(postures) * classified.device.posture_attrs.weight())?;
+        let attributes = &classified.device.posture_attrs;
+        budget.spend(5 * attributes.0.len() + 10 * posture::weight(postures) * attributes.weight())?;
         Ok(postures.is_empty() || classified.device.has_posture(postures))
     }
 

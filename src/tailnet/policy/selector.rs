@@ -9,12 +9,13 @@ use super::prefix_map::PrefixMap;
 use super::ranges::Range;
 use super::tailnet::{Device, PolicyService, PolicyUser};
 use super::users::UserToken;
+use foldhash::HashMap;
 use quorumscale_state::{Owner, ServiceName, Tag};
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// A property of a node that a rule tests.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Selector {
     /// The node belongs to the user with this name, if the name is unambiguous.
     User(String),
@@ -49,7 +50,7 @@ pub(super) enum Selector {
 /// A policy's numbered selectors, with indexes for finding those that match a node.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Selectors {
-    numbers: BTreeMap<Selector, usize>,
+    numbers: HashMap<Selector, usize>,
     /// The user and group selectors, keyed by user name as spelled in the policy.
     by_name: HashMap<String, Vec<usize>>,
     /// The keys of `by_name`, indexed by their lowercase form, because email addresses are case-insensitive.
@@ -59,7 +60,7 @@ pub(super) struct Selectors {
     /// The selectors that only match nodes that forward traffic.
     of_routers: Vec<(usize, Selector)>,
     /// The number and the posture list of each [`Selector::Postured`], keyed by its inner selector.
-    postured: BTreeMap<Option<usize>, Vec<(usize, usize)>>,
+    postured: HashMap<Option<usize>, Vec<(usize, usize)>>,
     posture_numbers: BTreeMap<Postures, usize>,
     posture_lists: Vec<Postures>,
     /// The number of steps spent numbering the selectors.

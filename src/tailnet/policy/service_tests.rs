@@ -113,7 +113,8 @@ fn posture_change_grants_the_service() {
     let before = policies.in_force(&state);
     assert_eq!(filter(&before, HOST), json!([]));
     let mut alice = before.classes.classified(ALICE).expect("the node has a class").device.clone();
-    alice.posture_attrs.0.insert("node:os".into(), super::posture::AttributeValue::Text("macos".into()));
+    std::sync::Arc::make_mut(&mut alice.posture_attrs.0)
+        .insert("node:os".into(), super::posture::AttributeValue::Text("macos".into()));
     let changes = [(ALICE, Some(alice))].into_iter();
     let after = Arc::new(before.updated(std::iter::empty(), changes, std::iter::empty()).expect("a new view"));
     assert!(after.may_use_service(ALICE, &name("svc:web")));

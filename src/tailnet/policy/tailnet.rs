@@ -75,12 +75,21 @@ impl Tailnet {
         Self::with_devices(state, &|node| Device::of(state, node, policy))
     }
 
+    /// Like [`Tailnet::of`], but reuses these nodes, which were extracted from the same state for the policy `old`.
+    pub fn under(&self, state: &State, old: &Policy, new: &Policy) -> Self {
+        let is_reusable = old.reads_same_attributes(new);
+        Self::with_devices(state, &|node| match self.devices.binary_search_by_key(&node.id, |device| device.id) {
+            Ok(at) if is_reusable => Device { connector: new.is_connector(node), ..self.devices[at].clone() },
+            _ => Device::of(state, node, new),
+        })
+    }
+
     /// Like [`Tailnet::of`], without posture attributes, because each of a policy's tests specifies its own.
     pub fn for_tests(state: &State, policy: &Policy) -> Self {
         Self::with_devices(state, &|node| Device::without_attributes(state, node, policy))
     }
 
-    fn with_devices(state: &State, device: &dyn Fn(&Node) -> Device) -> Self {
+    pub fn with_devices(state: &State, device: &dyn Fn(&Node) -> Device) -> Self {
         Self {
             users: state.users().map(|user| PolicyUser::of(state, user)).collect(),
             devices: state.nodes().filter(|node| is_subject(state, node)).map(|node| device(node)).collect(),
@@ -88,27 +97,22 @@ impl Tailnet {
         }
     }
 
-    /// Returns a copy with a placeholder node for each user and each of `tags`, so that the policy can be evaluated for
-    /// owners that have no nodes yet. Placeholders get the highest unused addresses.
-    pub fn with_placeholders<'t>(&self, tags: impl Iterator<Item = &'t Tag>) -> Self {
+    /// Returns a placeholder node for each user and each of `tags`, so that the policy can be evaluated for owners that
+    /// have no nodes yet. Placeholders get the highest unused addresses.
+    pub fn placeholders<'t>(&self, tags: impl Iterator<Item = &'t Tag>) -> Vec<Device> {
         let owners = self.users.iter().map(|user| Owner::User(user.id));
-        let owners: Vec<Owner> = owners.chain(tags.map(|tag| Owner::Tags([tag.clone()].into()))).collect();
-        let mut all = self.clone();
+        let owners = owners.chain(tags.map(|tag| Owner::Tags([tag.clone()].into())));
         // Real node IDs count up from 1, so these cannot collide with them.
-        for ((number, owner), ips) in (0..).zip(owners).zip(self.unused_addresses()) {
-            let (routes, posture_attrs) = (Routes::default(), MachineAttributes::default());
-            all.devices.push(Device {
-                id: NodeId(u64::MAX - number),
-                owner,
-                ips,
-                routes,
-                exit: false,
-                posture_attrs,
-                connector: false,
-                expired: false,
-            });
-        }
-        all
+        let ids = (0..).map(|number| NodeId(u64::MAX - number));
+        let all = owners.zip(ids).zip(self.unused_addresses());
+        all.map(|((owner, id), ips)| Device { id, ips, ..Device::placeholder(&owner) }).collect()
+    }
+
+    /// Adds the [`Tailnet::placeholders`].
+    pub fn with_placeholders<'t>(mut self, tags: impl Iterator<Item = &'t Tag>) -> Self {
+        let placeholders = self.placeholders(tags);
+        self.devices.extend(placeholders);
+        self
     }
 
     /// Adds a placeholder without tags or hosts for each of these services that doesn't exist.
@@ -133,7 +137,7 @@ impl Tailnet {
     fn unused_addresses(&self) -> impl Iterator<Item = Vec<IpAddr>> + use<> {
         let lists =
             self.devices.iter().map(|device| &device.ips).chain(self.services.iter().map(|service| &service.ips));
-        let used: BTreeSet<IpAddr> = lists.flatten().copied().collect();
+        let used: foldhash::HashSet<IpAddr> = lists.flatten().copied().collect();
         let last = [Ipv4Addr::new(100, 127, 255, 254).to_bits(), Ipv4Addr::new(100, 115, 94, 0).to_bits()];
         let mut v4 = (last[1]..last[0]).rev().map(|bits| IpAddr::V4(Ipv4Addr::from_bits(bits)));
         let v6 = (1..u16::MAX).rev().map(|n| Ipv6Addr::new(0xfd7a, 0x115c, 0xa1e0, 0xffff, 0xffff, 0xffff, 0xffff, n));

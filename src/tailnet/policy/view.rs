@@ -187,7 +187,7 @@ impl PolicyView {
         self.visible_classes(viewer).iter().try_fold(limit, subtract).is_some()
     }
 
-    fn visible_classes(&self, viewer: NodeId) -> BitSet {
+    pub(super) fn visible_classes(&self, viewer: NodeId) -> BitSet {
         self.class_of(viewer).map(|class| self.classes.seen_by(class)).unwrap_or_default()
     }
 

@@ -22,7 +22,8 @@ pub(super) fn policy(classes: &Classes, classified: &ClassifiedDevice, precautio
 /// Returns whether a rule gives each tagged node in the class an entry for only its own addresses. With `localpart:`,
 /// every source may also log in to itself.
 pub(super) fn applies_to_itself(classes: &Classes, class: ClassId) -> bool {
-    classes.program.ssh.iter().any(|compiled| is_self_only(classes, class, compiled))
+    let mut rules = classes.program.enforced_ssh_rules(&classes.class(class).traits.bits);
+    rules.any(|compiled| is_self_only(classes, class, compiled))
 }
 
 fn is_self_only(classes: &Classes, class: ClassId, compiled: &CompiledSshRule) -> bool {
@@ -34,7 +35,8 @@ fn is_self_only(classes: &Classes, class: ClassId, compiled: &CompiledSshRule) -
 /// Returns a node's SSH entries in evaluation order.
 pub(super) fn entries(classes: &Classes, classified: &ClassifiedDevice) -> Vec<SshEntry> {
     let mut entries = Vec::new();
-    classes.program.ssh.iter().for_each(|compiled| add(classes, classified, compiled, &mut entries));
+    let rules = classes.program.enforced_ssh_rules(&classes.class(classified.class).traits.bits);
+    rules.for_each(|compiled| add(classes, classified, compiled, &mut entries));
     entries.retain(|entry: &SshEntry| !entry.principals.is_empty());
     entries
 }

@@ -86,6 +86,8 @@ impl Classes {
             if device.forwards() {
                 budget.spend(router_steps * (1 + (1 + device.routes.len()).ilog2() as usize))?;
             }
+            // Finding the weight reads every attribute, and a test can specify any number of them.
+            budget.spend(5 * device.posture_attrs.0.len())?;
             budget.spend(posture_steps.saturating_mul(device.posture_attrs.weight()))?;
             let (id, known) = (device.id, classes.classes.len());
             let stale = &mut StaleClasses { has_no_caches: true, ..StaleClasses::default() };
@@ -160,8 +162,7 @@ impl Classes {
         let Some(traits) = self.traits_of(node) else { return 0 };
         let applying = self
             .program
-            .ssh
-            .iter()
+            .enforced_ssh_rules(&traits.bits)
             .filter(|compiled| compiled.destinations.intersects(&traits.bits) || compiled.is_for_own(&traits.bits));
         let users = LazyCell::new(|| self.users.iter().count());
         let bytes = applying.map(|compiled| {
@@ -188,7 +189,7 @@ impl Classes {
     fn address_count(&self, source: usize) -> usize {
         let spec = &self.program.sources[source];
         let nodes: usize = self.source(source).listed_classes.iter().map(|class| self.class(class).nodes.len()).sum();
-        2 * nodes + spec.ranges.len() + if spec.any { self.external_ranges.len() } else { 0 }
+        2 * nodes + spec.ranges.len() + if spec.any { self.external_ranges().len() } else { 0 }
     }
 }
 

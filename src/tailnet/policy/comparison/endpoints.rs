@@ -6,8 +6,9 @@ use super::super::budget::{Budget, OverBudget};
 use super::super::classes::{ClassId, Classes};
 use super::super::program::DestinationMatch;
 use super::super::ranges::{Range, TAILNET};
+use foldhash::HashMap;
 use quorumscale_state::{NodeId, Owner, ServiceName, UserId};
-use std::collections::{BTreeSet, HashMap};
+use std::collections::BTreeSet;
 
 /// All endpoints, indexed by number.
 pub(super) struct Endpoints {
@@ -55,8 +56,8 @@ impl Endpoints {
         let services = before.services.iter().map(|known| known.service.name.clone()).collect();
         let mut found = Self { all: Vec::new(), devices: Vec::new(), owners: Vec::new(), services };
         // Merge per-user classes that differ only in their owner.
-        let mut by_class: HashMap<(ClassId, ClassId), usize> = HashMap::new();
-        let mut by_traits: HashMap<(BitSet, BitSet, bool), usize> = HashMap::new();
+        let mut by_class: HashMap<(ClassId, ClassId), usize> = HashMap::default();
+        let mut by_traits: HashMap<(BitSet, BitSet, bool), usize> = HashMap::default();
         for (node, class) in before.nodes() {
             let (Some(classified), Some(after_node)) = (before.classified(node), after.classified(node)) else {
                 continue;

@@ -14,6 +14,7 @@ mod endpoints;
 mod names;
 mod permissions;
 mod permits;
+mod routers;
 mod settings;
 #[cfg(test)]
 mod tests;
@@ -25,11 +26,12 @@ use super::classes::Classes;
 use super::tailnet::{PolicyUser, Tailnet};
 use super::{Policy, PolicyError, PolicyView, membership};
 use endpoints::Endpoints;
+use foldhash::HashMap;
 use names::{Names, Side};
 use permits::{Access, Permit, Permits, Service};
 use quorumscale_state::{ServiceName, State, UserId};
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// The maximum number of changes that a comparison lists.
@@ -112,10 +114,11 @@ fn compare_policies(
     let is_defined = |group: &&String| policies.iter().any(|policy| policy.defines_group(group));
     let tags: BTreeSet<_> = policies.iter().flat_map(|policy| policy.tag_owners.keys()).collect();
     let services: BTreeSet<_> = policies.into_iter().flat_map(named_services).collect();
+    let states = texts.map(|text| quorumscale_state::policy_names::for_text(state, text));
+    let before = Tailnet::of(&states[0], policies[0]);
+    let after = before.under(&states[1], policies[0], policies[1]);
     // Placeholders reveal changes for users and tags that have no node yet, and for services that don't exist yet.
-    let [before, after] = [0, 1].map(|side| {
-        let state = &quorumscale_state::policy_names::for_text(state, texts[side]);
-        let mut tailnet = Tailnet::of(state, policies[side]);
+    let [before, after] = [before, after].map(|mut tailnet| {
         tailnet.users.extend(requestable.iter().filter(is_defined).enumerate().map(|(n, group)| requester(n, group)));
         let mut tailnet = tailnet.with_placeholders(tags.iter().copied());
         tailnet.add_placeholder_services(services.iter().copied());
@@ -221,7 +224,7 @@ impl Blocks {
     fn collect(&mut self, endpoints: &Endpoints, permits: &mut Permits) -> Result<(), OverBudget> {
         let budget = permits.budget;
         // Destinations with the same permits are compared once.
-        let mut by_permits: HashMap<([Vec<Permit>; 2], bool), BitSet> = HashMap::new();
+        let mut by_permits: HashMap<([Vec<Permit>; 2], bool), BitSet> = HashMap::default();
         for alike in permits.alike()? {
             let (number, endpoint) = (alike[0], &endpoints.all[alike[0]]);
             let both = permits.to(number)?;

@@ -9,8 +9,9 @@ use super::super::prefix_map::PrefixMap;
 use super::super::program::{COMPANIONS, Destination, DestinationMatch, RuleEffect, SourceSpec};
 use super::super::ranges::{INTERNET, Range};
 use super::endpoints::{Endpoint, EndpointKind, Endpoints};
+use foldhash::HashMap;
 use quorumscale_state::UserId;
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::Arc;
 
@@ -64,6 +65,8 @@ struct Side<'p> {
     by_prefix: PrefixMap<(Range, usize)>,
     /// The rules for `*` and for the internet.
     wildcards: Vec<usize>,
+    /// The most steps that finding an endpoint's SSH rules can take.
+    ssh_steps: usize,
 }
 
 impl<'p> Side<'p> {
@@ -79,7 +82,8 @@ impl<'p> Side<'p> {
             }
         }
         wildcards.dedup();
-        Self { classes, sources, by_prefix, wildcards }
+        let ssh_steps = classes.program.ssh.iter().map(|compiled| 1 + compiled.destinations.len()).sum();
+        Self { classes, sources, by_prefix, wildcards, ssh_steps }
     }
 
     /// Returns the rules that may include a subnet or the internet.
@@ -102,7 +106,7 @@ struct Numbered<T> {
 
 impl<T: Clone + Eq + std::hash::Hash> Numbered<T> {
     fn new() -> Self {
-        Self { all: Vec::new(), numbers: HashMap::new() }
+        Self { all: Vec::new(), numbers: HashMap::default() }
     }
 
     fn number(&mut self, value: T) -> usize {
@@ -129,8 +133,8 @@ impl<'p> Permits<'p> {
             Ok(Side::new(classes, sources))
         };
         let sides = [side(sides[0])?, side(sides[1])?];
-        let (services, own_sets, own) = (Numbered::new(), HashMap::new(), HashMap::new());
-        let mut by_user = HashMap::<_, Vec<_>>::new();
+        let (services, own_sets, own) = (Numbered::new(), HashMap::default(), HashMap::default());
+        let mut by_user = HashMap::<_, Vec<_>>::default();
         for (number, endpoint) in endpoints.all.iter().enumerate() {
             endpoint.user.into_iter().for_each(|user| by_user.entry(user).or_default().push(number));
         }
@@ -142,7 +146,7 @@ impl<'p> Permits<'p> {
     pub fn alike(&self) -> Result<Vec<Vec<usize>>, OverBudget> {
         let steps: usize = self.sides.iter().map(|side| 10 + side.by_prefix.steps()).sum();
         self.budget.spend(self.endpoints.all.len() * steps)?;
-        let (mut lists, mut positions) = (Vec::<Vec<usize>>::new(), HashMap::new());
+        let (mut lists, mut positions) = (Vec::<Vec<usize>>::new(), HashMap::default());
         for (number, endpoint) in self.endpoints.all.iter().enumerate() {
             let position = match endpoint.kind {
                 // The longest prefix that covers a subnet determines the others.
@@ -300,9 +304,10 @@ impl<'p> Permits<'p> {
             }
         }
         let Some(traits) = traits else { return Ok(found) };
-        self.budget.spend(program.ssh.iter().map(|compiled| 1 + compiled.destinations.len()).sum())?;
-        for compiled in
-            program.ssh.iter().filter(|compiled| compiled.to_others && compiled.destinations.intersects(&traits.bits))
+        self.budget.spend(self.sides[side].ssh_steps)?;
+        for compiled in program
+            .enforced_ssh_rules(&traits.bits)
+            .filter(|compiled| compiled.to_others && compiled.destinations.intersects(&traits.bits))
         {
             let logins = ssh(&mut self.services, &compiled.rule, sources[compiled.source], self.budget)?;
             append(&mut found, logins, self.budget)?;
@@ -338,7 +343,9 @@ impl<'p> Permits<'p> {
         }
         if classified.device.user().is_some() {
             self.budget.spend(program.ssh.len())?;
-            for compiled in program.ssh.iter().filter(|compiled| compiled.to_self && compiled.is_from(traits)) {
+            for compiled in
+                program.enforced_ssh_rules(&traits.bits).filter(|compiled| compiled.to_self && compiled.is_from(traits))
+            {
                 let logins = ssh(&mut self.services, &compiled.rule, 0, self.budget)?;
                 append(&mut found, logins, self.budget)?;
             }

@@ -6,7 +6,6 @@ use super::super::bit_set::BitSet;
 use super::super::budget::{Budget, OverBudget};
 use super::super::dns_profiles::DnsProfile;
 use super::super::network_options::{NetworkOptions, RelayChanges};
-use super::super::peer_visibility::RouteTerms;
 use super::super::program::{RuleEffect, SourceMatch};
 use super::super::recording::SessionRecording;
 use super::super::sharing::ExternalTailnet;
@@ -14,6 +13,7 @@ use super::super::ssh::SshEntry;
 use super::super::{PeerVisibility, Policy, PolicyView, wire_ssh};
 use super::endpoints::Endpoints;
 use super::permits::port_text;
+use super::routers::{Routers, terms};
 use ipnet::IpNet;
 use quorumscale_dns::overrides::Overrides;
 use quorumscale_state::{NodeId, State};
@@ -30,24 +30,13 @@ pub(super) struct Changes<'c> {
     state: &'c State,
     endpoints: &'c Endpoints,
     budget: &'c Budget,
-    /// The routers, in groups whose terms are the same for every other node.
-    routers: Vec<Vec<NodeId>>,
-    /// The results of [`Self::routes_may_differ`].
-    checked_viewers: BTreeMap<NodeId, bool>,
     /// Positions in [`Endpoints::devices`], by whether the setting is gained and by the setting.
     pub found: BTreeMap<(bool, String), BitSet>,
 }
 
 impl<'c> Changes<'c> {
     pub fn new(views: &'c [PolicyView; 2], state: &'c State, endpoints: &'c Endpoints, budget: &'c Budget) -> Self {
-        let mut groups = BTreeMap::<_, Vec<NodeId>>::new();
-        for &router in &views[0].classes.routers {
-            let key =
-                views.each_ref().map(|view| view.classes.classified(router).map(|it| (it.class, it.device.connector)));
-            groups.entry(key).or_default().push(router);
-        }
-        let routers = groups.into_values().collect();
-        Self { views, state, endpoints, budget, routers, checked_viewers: BTreeMap::new(), found: BTreeMap::new() }
+        Self { views, state, endpoints, budget, found: BTreeMap::new() }
     }
 
     /// Finds the changes. Keeps those found so far if the budget runs out. Most changes to the allowed traffic also
@@ -56,9 +45,15 @@ impl<'c> Changes<'c> {
         let (views, state, endpoints, budget) = (self.views, self.state, self.endpoints, self.budget);
         self.add(&(0..endpoints.devices.len()).collect(), |view| Ok(of_all_nodes(&view.policy)))?;
         let (viewers, has_via) = (self.viewers()?, views.iter().any(PolicyView::has_via));
+        // Most comparisons never look at the routes.
+        let mut routers = None;
+        let mut routes_may_differ = |node: NodeId| {
+            let known = routers.take().map_or_else(|| Routers::new(views, budget), Ok)?;
+            routers.insert(known).routes_may_differ(node)
+        };
         for (node, devices) in &viewers {
             self.add(devices, |view| of_node(view, *node, budget))?;
-            if has_via && self.routes_may_differ(*node)? {
+            if has_via && routes_may_differ(*node)? {
                 self.add(devices, |view| routes(view, state, *node, false, budget))?;
             }
         }
@@ -88,7 +83,7 @@ impl<'c> Changes<'c> {
             if is_explained {
                 continue;
             }
-            if self.routes_may_differ(*node)? {
+            if routes_may_differ(*node)? {
                 self.add(devices, |view| routes(view, state, *node, true, budget))?;
             }
             if has_via && views[0].classes.routers.contains(node) {
@@ -99,22 +94,6 @@ impl<'c> Changes<'c> {
             }
         }
         Ok(())
-    }
-
-    /// Returns false if a node has the same terms at every router, which avoids listing thousands of routes for it.
-    fn routes_may_differ(&mut self, viewer: NodeId) -> Result<bool, OverBudget> {
-        if let Some(known) = self.checked_viewers.get(&viewer) {
-            return Ok(*known);
-        }
-        let ([old, new], mut differs) = (self.views, false);
-        for router in self.routers.iter().filter_map(|group| group.iter().find(|router| **router != viewer)) {
-            if terms(old, viewer, *router, self.budget)? != terms(new, viewer, *router, self.budget)? {
-                differs = true;
-                break;
-            }
-        }
-        self.checked_viewers.insert(viewer, differs);
-        Ok(differs)
     }
 
     /// Returns groups of nodes with the same settings, and an example of each. A router is never its own peer, so it
@@ -304,23 +283,6 @@ fn routes(
     Ok(all)
 }
 
-/// Returns the terms on which a node may use a router's routes, or `None` if the router is not its peer.
-fn terms<'v>(
-    view: &'v PolicyView,
-    viewer: NodeId,
-    router: NodeId,
-    budget: &Budget,
-) -> Result<Option<RouteTerms<'v>>, OverBudget> {
-    budget.spend(10)?;
-    let (Some(class), Some(peer)) = (view.class_of(viewer), view.classes.classified(router)) else { return Ok(None) };
-    if viewer == router || !view.reach_each_other(viewer, router) {
-        return Ok(None);
-    }
-    let rules = |class| view.classes.class(class).traits.rules.len();
-    let terms = view.route_terms(class, peer);
-    budget.spend(2 * (rules(class) + rules(peer.class) + terms.steps())).map(|()| Some(terms))
-}
-
 /// Returns a node's access to the same user's nodes. Permits don't cover the postures of these rules, because nodes of
 /// one class can differ in whether they meet them.
 fn own_access(view: &PolicyView, node: NodeId, budget: &Budget) -> Result<Settings, OverBudget> {
@@ -345,33 +307,4 @@ fn own_access(view: &PolicyView, node: NodeId, budget: &Budget) -> Result<Settin
         }
     }
     Ok(all)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::reference::seeded::Seeded;
-    use crate::tailnet::Tailnet;
-    use std::sync::Arc;
-
-    #[test]
-    fn groups_of_routers_match_a_scan_of_all_routers() {
-        for seed in 0..30 {
-            let random = &mut Seeded(seed);
-            let state = random.state();
-            let views = [(); 2].map(|()| {
-                let policy = Policy::parse(&random.policy().to_string()).expect("a valid policy");
-                let tailnet = Tailnet::of(&state, &policy);
-                PolicyView::new(Arc::new(policy), tailnet)
-            });
-            let ([old, new], budget) = (&views, &Budget::of(&state));
-            let endpoints = Endpoints::of(&old.classes, &new.classes, budget).unwrap();
-            let mut changes = Changes::new(&views, &state, &endpoints, budget);
-            for &viewer in endpoints.devices.iter().chain(&endpoints.devices) {
-                let differs = |id: &NodeId| terms(old, viewer, *id, budget) != terms(new, viewer, *id, budget);
-                let expected = old.classes.routers.iter().any(differs);
-                assert_eq!(changes.routes_may_differ(viewer), Ok(expected), "seed {seed}");
-            }
-        }
-    }
 }

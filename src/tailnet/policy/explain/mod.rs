@@ -208,7 +208,7 @@ impl<'e> Explainer<'e> {
     }
 
     fn tailnet(&self) -> &Tailnet {
-        self.tailnet.get_or_init(|| Tailnet::of(self.state, &self.policy))
+        self.tailnet.get_or_init(|| Tailnet::with_devices(self.state, &|node| self.device(node)))
     }
 
     /// Returns a node as the policy sees it. Indexing a connector's routes again would take longer than most queries.

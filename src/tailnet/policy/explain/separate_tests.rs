@@ -23,7 +23,7 @@ pub fn run_separate_tests(
             return Ok(());
         }
         let policy = Policy { tests: parsed.tests.clone(), ssh_tests: Vec::new(), ..policy };
-        policy.run_tests(&Tailnet::for_tests(state, &policy), state, budget, document)
+        policy.run_tests(Tailnet::for_tests(state, &policy), state, budget, document)
     });
     let unwrap = |error: Diagnostic| Diagnostic { line: error.line.map(|line| line.saturating_sub(1).max(1)), ..error };
     Ok(diagnosis.errors.into_iter().map(unwrap).collect())

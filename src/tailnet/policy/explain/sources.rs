@@ -6,10 +6,11 @@ use super::subject::Subject;
 use super::{ExplainError, Explainer, PolicyInput};
 use crate::Budget;
 use crate::bit_set::BitSet;
+use foldhash::HashMap;
 use quorumscale_state::{Owner, State, policy_names};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeSet, HashMap};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// The users and nodes that can reach a destination.
@@ -65,7 +66,7 @@ pub fn allowed_sources<'p>(
         reached[source].set(ranks[destination]);
     }
     // Most sources reach the same destinations, so they share one list.
-    let mut lists: HashMap<BitSet, Arc<[String]>> = HashMap::new();
+    let mut lists: HashMap<BitSet, Arc<[String]>> = HashMap::default();
     let mut sources: Vec<AllowedSource> = Vec::new();
     for (candidate, reached) in candidates.iter().zip(reached) {
         let Some(device) = candidate.device.as_ref().filter(|_| reached.len() > 0) else { continue };
@@ -102,8 +103,8 @@ fn candidates(explainer: &Explainer) -> Vec<Subject> {
     if state.users().all(|user| user.is_disabled() || owners.contains(&user.id)) {
         return active.into_iter().map(Subject::own).collect();
     }
-    let all = tailnet.with_placeholders(std::iter::empty());
-    let placeholders = all.devices.iter().skip(tailnet.devices.len()).filter(|device| {
+    let all = tailnet.placeholders(std::iter::empty());
+    let placeholders = all.iter().filter(|device| {
         let user = device.user().and_then(|id| state.user(id));
         user.is_some_and(|user| !user.is_disabled() && !owners.contains(&user.id))
     });

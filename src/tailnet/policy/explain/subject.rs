@@ -9,7 +9,7 @@ use super::super::tailnet::{Device, is_subject};
 use super::super::users::UserToken;
 use super::{ExplainError, Explainer, MAX_NEAR_MISSES, few};
 use quorumscale_state::lookup::UserLookupError;
-use quorumscale_state::{Node, NodeAccess, NodeId, Owner, State, User, UserId, policy_names};
+use quorumscale_state::{Node, NodeAccess, Owner, State, User, UserId, policy_names};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::HashSet;
@@ -191,10 +191,7 @@ impl Explainer<'_> {
         if !matching.is_empty() {
             return matching;
         }
-        let placeholders = self.tailnet().with_placeholders(self.policy.tag_owners.keys());
-        let new = placeholders.devices.iter().skip(self.tailnet().devices.len()).enumerate();
-        // Assign distinct IDs. Real node IDs count up from 1, so these cannot collide with them.
-        let new = new.map(|(n, device)| Device { id: NodeId(u64::MAX - n as u64), ..device.clone() });
+        let new = self.tailnet().placeholders(self.policy.tag_owners.keys()).into_iter();
         // A disabled user cannot add a node.
         let disabled = |device: &Device| self.state.user(device.user()?).filter(|user| user.is_disabled());
         let (barred, possible): (Vec<Device>, Vec<Device>) =

@@ -43,7 +43,7 @@ pub fn trials(text: &str, state: &State) -> Result<Trials, PolicyError> {
 pub fn trials_within(text: &str, state: &State, budget: &Budget) -> Result<Trials, PolicyError> {
     let state = &*quorumscale_state::policy_names::for_text(state, text);
     let policy = Policy::parse_submitted(text, state)?;
-    let assertions = policy.assertions(&Tailnet::for_tests(state, &policy), state, budget)?;
+    let assertions = policy.assertions(Tailnet::for_tests(state, &policy), state, budget)?;
     let locations = RuleLocations::of(&policy.layout);
     let mut tests = Vec::new();
     for assertion in assertions {

@@ -110,7 +110,7 @@ pub(super) fn of_test<'a>(fields: &mut Fields<'_, '_, 'a>, document: &Document<'
             posture_attrs.insert(name, AttributeValue::Custom(custom_value));
         }
     }
-    MachineAttributes(posture_attrs)
+    MachineAttributes(posture_attrs.into())
 }
 
 /// Parses the name of a custom attribute. Returns `None` for an attribute that clients report, and rejects all others.

@@ -362,11 +362,11 @@ fn compare_ssh_test(policy: &Policy, tailnet: &Tailnet, choices: &mut Choices) {
     };
     let tested = Policy { ssh_tests: vec![test], ..policy.clone() };
     let assertions = tested
-        .assertions(tailnet, &State::default(), &Budget::of(&State::default()))
+        .assertions(tailnet.clone(), &State::default(), &Budget::of(&State::default()))
         .expect("the policy fits the budget");
     let passed: Vec<bool> = assertions.iter().map(|assertion| assertion.errors.is_empty()).collect();
 
-    let tailnet = tailnet.with_placeholders(policy.tag_owners.keys());
+    let tailnet = tailnet.clone().with_placeholders(policy.tag_owners.keys());
     let entries = super::ssh::entries(&policy.ssh, &policy.names, &tailnet);
     let [from, to] = [source, destination].map(alias).map(|alias: Alias| {
         let users = alias.users(&policy.names, &tailnet);
