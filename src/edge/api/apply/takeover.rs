@@ -25,9 +25,11 @@ const MAX_NAME: usize = 1024;
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(super) struct TakeoverInput {
-    /// The kind of the resources, such as `user` or `oauth-client`.
+    #[schemars(extend("enum" = [
+        "app", "dns-record", "federated-identity", "oauth-client", "service", "setting", "user", "webhook"
+    ]))]
     kind: String,
-    #[schemars(length(max = MAX_RESOURCES))]
+    #[schemars(length(min = 1, max = MAX_RESOURCES))]
     resources: Vec<TakeoverResource>,
 }
 
@@ -50,8 +52,8 @@ pub(super) async fn handle(
     Body(TakeoverInput { kind, resources }): Body<TakeoverInput>,
 ) -> Result<Json<Empty>, OperationError> {
     let count = resources.len();
-    if !(1..=MAX_RESOURCES).contains(&count) || resources.iter().any(|it| it.name.len() > MAX_NAME) {
-        let reason = format!("expected 1 to {MAX_RESOURCES} resources, with names of at most {MAX_NAME} bytes");
+    if !(1..=MAX_RESOURCES).contains(&count) || resources.iter().any(|it| it.name.chars().count() > MAX_NAME) {
+        let reason = format!("expected 1 to {MAX_RESOURCES} resources, with names of at most {MAX_NAME} characters");
         return Err(OperationError::invalid().at("body.resources", reason, count.into()));
     }
     let Ok(kind) = kind.parse::<Kind>() else {
