@@ -10,11 +10,13 @@ import pathlib
 import shutil
 import sys
 import time
+from collections.abc import Iterator
 
 import cases
 import sink
 from browser import Browser
 from declared import Declared, skipped
+from network import Network
 from report import Row, print_table
 from server import Cost, Failed, Server
 from tailnet import Tailnet
@@ -28,7 +30,6 @@ STEPS = os.environ.get("STEPS", "")
 JUDGES_WALL_TIME = not CLOCK
 # A scheduled backup starts five seconds after the server, and would count toward some step.
 STARTUP_TASKS_SECONDS = 7
-SINKS = {"sink": f"http://127.0.0.1:{sink.start(sink.Http)}/", "smtp_port": str(sink.start(sink.Smtp))}
 problems: list[str] = []
 
 
@@ -44,43 +45,58 @@ def generated(scale: int) -> pathlib.Path:
     return directory
 
 
-def measure(scale: int) -> dict[cases.Step, Cost]:
-    directory, costs = WORK / f"run-{scale}", {}
-    shutil.rmtree(directory, ignore_errors=True)
-    shutil.copytree(generated(scale), directory, ignore=shutil.ignore_patterns("socket"))
-    print(f"measuring with {500 * scale} nodes", file=sys.stderr)
-    with contextlib.closing(Server(BINARY, directory)) as server, contextlib.closing(Browser(directory / "browser")) as browser:
-        declared, steps = Declared(server), list(cases.read())
+class Bench:
+    """A server with the data of one size. Each has its own network namespace, so that both can run at once."""
+
+    def __init__(self, scale: int, stack: contextlib.ExitStack) -> None:
+        self.nodes, directory = 500 * scale, WORK / f"run-{scale}"
+        self.network = stack.enter_context(contextlib.closing(Network()))
+        shutil.rmtree(directory, ignore_errors=True)
+        shutil.copytree(generated(scale), directory, ignore=shutil.ignore_patterns("socket"))
+        self.server = stack.enter_context(contextlib.closing(Server(BINARY, directory)))
+        browser = stack.enter_context(contextlib.closing(Browser(directory / "browser")))
+        stack.callback(self.network.enter)
+        sinks = {"sink": f"http://127.0.0.1:{sink.start(sink.Http)}/", "smtp_port": str(sink.start(sink.Smtp))}
+        self.runner = cases.Runner(self.server, browser, json.loads((directory / "values.json").read_text()) | sinks)
+
+    def run(self, step: cases.Step) -> Cost | None:
+        self.network.enter()
+        self.server.wait_until_idle()
+        try:
+            return self.runner.run(step)
+        except Failed as error:
+            problems.append(f"{step.place}: {step!s:.100} failed with {self.nodes} nodes: {str(error).strip()}")
+            return None
+
+
+def measure() -> Iterator[Row]:
+    """Runs each step at both sizes in turn, because a virtual machine's speed can change within a minute."""
+    with contextlib.ExitStack() as stack:
+        benches = [Bench(scale, stack) for scale in SCALES]
+        print("measuring", file=sys.stderr)
+        declared, steps = Declared(benches[-1].server), list(cases.read())
         steps = declared.simple_reads(steps) + steps
         problems.extend(f"{name} has no case in benches/operations/cases" for name in declared.missing(steps))
         problems.extend(f"{name} is skipped, but does not exist" for name in skipped(steps) if name not in declared.patterns)
-        runner = cases.Runner(server, browser, json.loads((directory / "values.json").read_text()) | SINKS)
         time.sleep(STARTUP_TASKS_SECONDS)
-        server.wait_until_idle()
         for step in cases.select(steps, STEPS):
             if step.verb == "skip":
                 continue
-            try:
-                cost = runner.run(step)
-            except Failed as error:
-                problems.append(f"{step.place}: {step!s:.100} failed with {500 * scale} nodes: {str(error).strip()}")
-                continue
-            if step.mode != "setup" and step.verb != "file":
-                costs[step] = cost
-    return costs
+            usual, large = (bench.run(step) for bench in benches)
+            if usual and large and step.mode != "setup" and step.verb != "file":
+                yield Row(step, usual, large)
 
 
 def compare() -> list[Row]:
-    """Other work can only add to a measurement, so a step must exceed a limit in every run."""
-    best: list[dict[cases.Step, Cost]] = [{} for _ in SCALES]
+    """Other work can only add to a measurement, so each size counts with its lowest costs."""
+    best: dict[cases.Step, Row] = {}
     for _ in range(RUNS):
-        for scale, costs in zip(SCALES, best):
-            costs |= {step: Cost(*map(min, cost, costs.get(step, cost))) for step, cost in measure(scale).items()}
-        usual, large = best
-        rows = [Row(step, usual[step], cost) for step, cost in large.items() if step in usual]
-        if problems or CLOCK == "none" or all(row.excess(JUDGES_WALL_TIME) <= 1 for row in rows):
+        for step, usual, large in measure():
+            known = best.get(step, Row(step, usual, large))
+            best[step] = Row(step, Cost(*map(min, usual, known.usual)), Cost(*map(min, large, known.large)))
+        if problems or CLOCK == "none":
             break
-    return rows
+    return list(best.values())
 
 
 rows = compare()
