@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 pub(super) struct Routers<'r> {
     views: &'r [PolicyView; 2],
     budget: &'r Budget,
-    /// The groups in each list forward on the same terms, and differ only in who sees them.
+    /// The groups in each list have the same forwarding rules, and differ only in visibility.
     alike: Vec<Vec<Group>>,
     checked_viewers: HashMap<NodeId, bool>,
 }

@@ -194,7 +194,7 @@ fn cleared_rows(txn: &Transaction) -> BTreeSet<String> {
         let remaining = assets::select_by_id(txn, None, &|id: &AssetId| deleted.contains(&id.row()));
         cleared.extend(remaining.iter().map(|asset| asset.id.row()));
     }
-    // The return of someone who left before the upgrade doesn't change the issuances.
+    // No issuance changes when a user who left before the upgrade returns.
     let has_returned = |user: &UserId| {
         let (old, new) = suspension::rights(txn, *user);
         new > old

@@ -264,7 +264,7 @@ fn node_that_was_in_the_trash_during_the_adoption_needs_its_own() {
     world.edit(Command::Trash(quorumscale_state::trash::TrashEdit::Restore(vec![target.clone()]))).unwrap();
     assert_refused(request(&mut world, through(Some(key)), adoption_of(&target, &[])), REFUSAL);
 
-    // The end of a later notice says nothing about this node.
+    // Ending a later notice doesn't confirm this node.
     for disabled in [false, true, false] {
         world.ok(disable(BOB, disabled));
         assert_eq!((world.get(id).expiry, orphaned_nodes(&world.state)), (deadline, vec![target.clone()]));
