@@ -194,7 +194,7 @@ fn cleared_rows(txn: &Transaction) -> BTreeSet<String> {
         let remaining = assets::select_by_id(txn, None, &|id: &AssetId| deleted.contains(&id.row()));
         cleared.extend(remaining.iter().map(|asset| asset.id.row()));
     }
-    // No issuance changes when a user who left before the upgrade returns.
+    // A user who left before the upgrade can return without any write to the issuances.
     let has_returned = |user: &UserId| {
         let (old, new) = suspension::rights(txn, *user);
         new > old

@@ -30,7 +30,7 @@ pub struct Orphan {
     pub works_until: Option<Time>,
 }
 
-/// Replaces a credential's secret, and makes the caller the only one who knows it, or restores a node's key expiry.
+/// Rotates a credential's secret for the caller, or restores a node's key expiry.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Adoption {
     pub credential: String,

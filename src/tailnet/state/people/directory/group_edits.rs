@@ -42,7 +42,7 @@ pub(in crate::people) fn check_growth(txn: &Transaction) -> Result<(), Refused> 
     if txn.written_keys::<DirectoryGroups>().any(has_grown) { check_memberships(txn, None) } else { Ok(()) }
 }
 
-/// Refuses a state whose memberships exceed the limit, unless they are no larger than in the state that it replaces.
+/// Enforces the membership limit. A state that was already over the limit is accepted if it has not grown.
 pub(crate) fn check_memberships(state: &State, replaced: Option<&State>) -> Result<(), Refused> {
     let total = |state: &State| state.tables.directory_groups.values().map(|group| size(group)).sum::<usize>();
     if total(state) > replaced.map_or(0, total).max(MAX_MEMBERSHIPS_MIB << 20) {
