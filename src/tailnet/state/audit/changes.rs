@@ -16,7 +16,7 @@ use crate::table::{
     Table, Users, Webhooks, lifecycle,
 };
 use crate::{Actor, AuditAuthor, AuditChange, AuditTarget, Command, Origin, User, UserId, audit};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 /// The tables whose changes an entry lists first, in this order.
 const FIRST: [u8; 16] = [
@@ -102,13 +102,12 @@ fn member_changes(txn: &Transaction, id: UserId) -> Vec<AuditChange> {
         let [before, after] = users.map(|user| user.map(audit::fields::user).unwrap_or_default());
         return differences(&target, &before, &after);
     };
-    let fields = audit::fields::user_without_groups;
-    let mut changes = differences(&target, &fields(old), &fields(new));
-    if old.access.groups != new.access.groups {
-        let only = |one: &User, other: &User| -> Value {
-            one.access.groups.difference(&other.access.groups).map(String::as_str).collect()
-        };
-        changes.push(AuditChange { target, field: "scimGroups".into(), before: only(old, new), after: only(new, old) });
+    let [before, after] = [old, new].map(audit::fields::user_without_groups);
+    let mut changes = if before == after { Vec::new() } else { differences(&target, &json!(before), &json!(after)) };
+    let changed = old.access.groups.symmetric_difference(&new.access.groups).map(String::as_str);
+    let (left, joined): (Vec<&str>, Vec<&str>) = changed.partition(|group| old.access.groups.contains(*group));
+    if left.len() + joined.len() > 0 {
+        changes.push(AuditChange { target, field: "scimGroups".into(), before: left.into(), after: joined.into() });
     }
     changes
 }

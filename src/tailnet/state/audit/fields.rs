@@ -9,6 +9,7 @@ use crate::{
     Nameserver, Node, OauthClient, Owner, PreAuthKey, Service, ServiceName, StoredValue, Tag, Time, User, UserId,
     Webhook, people, service, sharing, tailnets,
 };
+use serde::Serialize;
 use serde_json::{Value, json};
 
 /// Returns the name servers from `dns nameservers add`, which are stored apart from the settings.
@@ -39,13 +40,21 @@ pub(crate) fn user_and_tags(owner: &Owner) -> (Option<String>, Option<&std::coll
 }
 
 pub(crate) fn user(user: &User) -> Value {
-    let mut fields = user_without_groups(user);
+    let mut fields = json!(user_without_groups(user));
     fields["groups"] = json!(user.access.groups);
     fields
 }
 
-pub(super) fn user_without_groups(user: &User) -> Value {
-    json!({"disabled": user.is_disabled(), "email": user.email, "name": user.name, "role": user.access.role.name()})
+#[derive(PartialEq, Serialize)]
+pub(super) struct UserFields<'u> {
+    disabled: bool,
+    email: &'u str,
+    name: &'u str,
+    role: &'static str,
+}
+
+pub(super) fn user_without_groups(user: &User) -> UserFields<'_> {
+    UserFields { disabled: user.is_disabled(), email: &user.email, name: &user.name, role: user.access.role.name() }
 }
 
 pub(crate) fn node(node: &Node) -> Value {

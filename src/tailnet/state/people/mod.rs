@@ -204,7 +204,7 @@ fn edit_person(txn: &mut Transaction, user: UserId, edit: impl FnOnce(&mut Perso
     } else {
         txn.put::<People>(user, record)
     }
-    update_groups(txn, user);
+    update_groups(txn, &[user]);
 }
 
 /// Records that an admin has chosen a user's name, and also their address if it is the same.
@@ -227,12 +227,15 @@ pub(crate) fn set_pending_demotions(txn: &mut Transaction, admins: &[UserId]) {
     }
 }
 
-/// Copies a user's assigned groups to the record that policies read.
-fn update_groups(txn: &mut Transaction, id: UserId) {
-    let Ok(mut user) = find(txn, id) else { return };
-    user.access.groups.retain(|group| !is_assigned_group(group));
-    user.access.groups.extend(access::granted_groups(txn, id).chain(directory::groups_of(txn, id)));
-    txn.put::<Users>(id, user);
+/// Copies the users' assigned groups to the records that policies read.
+fn update_groups(txn: &mut Transaction, ids: &[UserId]) {
+    let mut provisioned = directory::groups_of(txn, ids);
+    for &id in ids {
+        let Ok(mut user) = find(txn, id) else { continue };
+        user.access.groups.retain(|group| !is_assigned_group(group));
+        user.access.groups.extend(access::granted_groups(txn, id).chain(provisioned.remove(&id).unwrap_or_default()));
+        txn.put::<Users>(id, user);
+    }
 }
 
 /// Handles a user who was just created by a login at an identity provider.
@@ -283,16 +286,19 @@ pub(crate) fn reconcile(txn: &mut Transaction, command: Option<&Command>, done: 
         }
     }
     let is_group_edit = directory::is_group_edit(txn);
-    for id in txn.touched_users() {
+    let (touched, mut deleted) = (txn.touched_users(), Vec::new());
+    for &id in &touched {
         deleted_logins::follow_user(txn, id);
         let Some(user) = txn.user(id).cloned() else {
-            forget_user(txn, id);
+            invites::revoke_all(txn, id);
+            deleted.push(id);
             continue;
         };
         follow_user(txn, &user);
-        if !is_group_edit {
-            update_groups(txn, id);
-        }
+    }
+    directory::forget(txn, &deleted);
+    if !is_group_edit {
+        update_groups(txn, &touched);
     }
 }
 
@@ -326,11 +332,6 @@ fn follow_user(txn: &mut Transaction, user: &User) {
         edit_person(txn, id, |person| person.needs_approval = false);
         alert(txn, AlertKind::UserApproved, user);
     }
-}
-
-fn forget_user(txn: &mut Transaction, id: UserId) {
-    invites::revoke_all(txn, id);
-    directory::forget(txn, id);
 }
 
 fn has_lost_admin_role(txn: &Transaction, id: UserId) -> bool {

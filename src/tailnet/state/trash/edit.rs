@@ -6,6 +6,7 @@ use crate::apps::{self, App};
 use crate::credential::keys;
 use crate::node::fixed_addresses;
 use crate::node::posture::PostureAttributes;
+use crate::people::directory::MembersByGroup;
 use crate::table::declaration::Parent;
 use crate::table::{
     ImpliedRoutes, LockKeys, NodeSignatures, Nodes, People, PostureAttributeTable, Services, SshApprovals, TrashItems,
@@ -137,28 +138,30 @@ fn restore(txn: &mut Transaction, items: &Items) -> Result<(), Refused> {
     // Undoing the latest deletion first brings back the users and services that earlier items refer to.
     let mut ordered: Vec<_> = items.keys().collect();
     ordered.sort_by_key(|(deletion, _)| std::cmp::Reverse(*deletion));
-    let mut conflicts = Vec::new();
+    let (mut conflicts, mut returning) = (Vec::new(), MembersByGroup::new());
     let api_keys: KeysByUser = txn.api_keys().filter_map(|key| Some((key.user?, key.id))).collect();
     for key in ordered {
         // Restoring a service can change the items of its hosts.
         let Some(item) = &txn.tables.trash.get(key).cloned() else { continue };
-        if let Err(reason) = restore_item(txn, item, &api_keys) {
+        if let Err(reason) = restore_item(txn, item, &api_keys, &mut returning) {
             conflicts.push(format!("{}: {reason}", label(&item.content)));
             if matches!(item.content, Deleted::User(_)) || conflicts.len() == MAX_LISTED {
                 break;
             }
         }
     }
-    match conflicts.is_empty() {
-        true => Ok(()),
-        false => Err(TrashConflict::NothingRestored(conflicts.join("; ")).into()),
+    if !conflicts.is_empty() {
+        return Err(TrashConflict::NothingRestored(conflicts.join("; ")).into());
     }
+    people::directory::rejoin(txn, returning);
+    Ok(())
 }
 
 fn restore_item(
     txn: &mut Transaction,
     TrashItem { content, deleted: time, .. }: &TrashItem,
     api_keys: &KeysByUser,
+    returning: &mut MembersByGroup,
 ) -> Result<(), Refused> {
     for address in content.addresses() {
         // An address outside the current ranges is fine, because existing nodes keep theirs too.
@@ -167,7 +170,7 @@ fn restore_item(
         }
     }
     match content {
-        Deleted::User(deleted) => restore_user(txn, deleted, *time, api_keys),
+        Deleted::User(deleted) => restore_user(txn, deleted, *time, api_keys, returning),
         Deleted::Node(deleted) => restore_node(txn, deleted),
         Deleted::App(app) => {
             let app = App { version: txn.serial(), ..App::clone(app) };
@@ -189,6 +192,7 @@ fn restore_user(
     DeletedUser { user, person, parts, memberships }: &DeletedUser,
     deleted: Time,
     api_keys: &KeysByUser,
+    returning: &mut MembersByGroup,
 ) -> Result<(), Refused> {
     let is_local = user.provider_id.is_empty();
     // A login and a local user can have shared an address all along.
@@ -216,7 +220,7 @@ fn restore_user(
         txn.put::<People>(user.id, person.clone());
     }
     lifecycle::restore(txn, Parent::User, user.id.0, parts);
-    people::directory::restore(txn, user.id, memberships)
+    people::directory::restore(txn, user.id, memberships, returning)
 }
 
 /// Returns the users that a restored one can collide with. One command can restore thousands, so it must not scan all.

@@ -57,7 +57,7 @@ fn size(group: &DirectoryGroup) -> usize {
 }
 
 pub(super) fn delete(txn: &mut Transaction, domain: &str, id: u64) -> Result<Edited, Refused> {
-    let group = groups(txn, domain).find(|group| group.id == id).ok_or(Refused::Stale)?.clone();
+    let group = txn.tables.directory_groups.get(&id).filter(|it| it.domain == domain).cloned().ok_or(Refused::Stale)?;
     txn.delete::<DirectoryGroups>(&id);
     update_members(txn, domain, &group.content, [group.policy_name()].into());
     Ok(Edited::audited(Done::Nothing, "scim.delete", group.policy_name(), ""))
@@ -68,11 +68,14 @@ fn update_members(txn: &mut Transaction, domain: &str, members: &BTreeSet<u64>, 
     let affected = users(txn, domain).map(|(id, user)| (id, user.id)).filter(|(_, member)| members.contains(member));
     let affected: Vec<_> = affected.collect();
     if !txn.has_current_rules() {
-        return affected.into_iter().for_each(|(id, _)| update_groups(txn, id));
+        let ids: Vec<_> = affected.into_iter().map(|(id, _)| id).collect();
+        return update_groups(txn, &ids);
     }
     // Two groups can have the same name in lowercase, and an access request can grant that name too.
     let with_groups = |name: String| {
-        let all: Vec<_> = groups(txn, domain).filter(|group| group.policy_name() == name).cloned().collect();
+        let stored = txn.tables.directory_groups.values();
+        let all: Vec<_> =
+            stored.filter(|group| group.domain == domain && group.policy_name() == name).cloned().collect();
         (name, all)
     };
     let names: Vec<_> = names.into_iter().map(with_groups).collect();

@@ -8,16 +8,16 @@ mod user_edits;
 
 pub(crate) use group_edits::check_memberships;
 pub(super) use group_edits::{check_growth, is_group_edit};
-pub(crate) use user_edits::{Memberships, memberships, restore};
+pub(crate) use user_edits::{MembersByGroup, Memberships, memberships, rejoin, restore};
 pub(super) use user_edits::{detach, forget, keep_disabled};
 
-use super::{addresses, assets, identity, issuance, suspension, update_groups};
+use super::{addresses, assets, identity, issuance, suspension};
 use crate::apply::{Edited, Transaction};
-use crate::table::{Directories, DirectoryGroups, DirectoryUsers};
+use crate::table::{Directories, DirectoryGroups};
 use crate::{Done, Limit, Missing, Refused, SecretHash, State, Time, UserConflict, UserId};
 use serde::{Deserialize, Serialize};
 use smol_str::SmolStr;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 const MAX_DIRECTORIES: usize = 10;
 
@@ -162,14 +162,33 @@ impl DirectoryGroup {
     }
 }
 
-pub(super) fn groups_of(state: &State, id: UserId) -> impl Iterator<Item = String> {
-    let of_user = |user: &'_ DirectoryUser| -> Vec<_> {
-        groups(state, &user.domain)
-            .filter(|group| group.content.contains(&user.id))
-            .map(Resource::policy_name)
-            .collect()
-    };
-    user(state, id).into_iter().flat_map(of_user)
+/// Returns the groups that contain any of the users, each with the resource and user IDs of those members.
+fn groups_with<'s>(state: &'s State, ids: &[UserId]) -> impl Iterator<Item = (&'s DirectoryGroup, Vec<(u64, UserId)>)> {
+    let mut domains = BTreeMap::<&str, (BTreeSet<u64>, BTreeSet<(u64, UserId)>)>::new();
+    for (id, record) in ids.iter().filter_map(|id| Some((*id, user(state, *id)?))) {
+        let (members, users) = domains.entry(record.domain.as_str()).or_default();
+        members.insert(record.id);
+        users.insert((record.id, id));
+    }
+    let mut found = Vec::new();
+    for (domain, (members, users)) in domains {
+        for group in groups(state, domain) {
+            let with_users = |member: &u64| users.range((*member, UserId(0))..=(*member, UserId(u64::MAX)));
+            let shared: Vec<_> = group.content.intersection(&members).flat_map(with_users).copied().collect();
+            found.extend((!shared.is_empty()).then_some((group, shared)));
+        }
+    }
+    found.into_iter()
+}
+
+/// Returns the names of the users' groups.
+pub(super) fn groups_of(state: &State, ids: &[UserId]) -> BTreeMap<UserId, Vec<String>> {
+    let mut names = BTreeMap::<_, Vec<_>>::new();
+    for (group, members) in groups_with(state, ids) {
+        let name = group.policy_name();
+        members.into_iter().for_each(|(_, id)| names.entry(id).or_default().push(name.clone()));
+    }
+    names
 }
 
 impl DirectoryEdit {
@@ -192,9 +211,7 @@ impl DirectoryEdit {
                     txn.delete::<DirectoryGroups>(&id);
                 }
                 for id in users(txn, domain).map(|(id, _)| id).collect::<Vec<_>>() {
-                    user_edits::remember(txn, id);
-                    txn.delete::<DirectoryUsers>(&id);
-                    update_groups(txn, id);
+                    user_edits::unlink(txn, id);
                 }
                 Ok(Edited::audited(Done::Nothing, "scim.disconnect", domain, ""))
             }

@@ -1,17 +1,19 @@
 //! Creates, updates and deletes provisioned users.
 
-use super::{DirectoryUser, Profile, Provisioned, Resource, Revision, groups, is_same_name, profile, stored, user};
+use super::{
+    DirectoryGroup, DirectoryUser, Profile, Provisioned, Resource, Revision, groups, is_same_name, profile, stored,
+    user,
+};
 use crate::apply::{Edited, Transaction};
 use crate::people::assets::AssetId;
 use crate::people::{
-    Person, addresses, admission, assets, audited, directory, edit_person, end_date, find, identity, local_user,
-    person, update_groups,
+    Person, addresses, admission, assets, audited, directory, edit_person, end_date, find, identity, local_user, person,
 };
 use crate::table::{DirectoryGroups, DirectoryUsers, Users};
 use crate::user::{create, delete_with_nodes, set_disabled, validate};
 use crate::{Limit, Refused, State, Time, TrashConflict, User, UserId, node, people};
 use smol_str::SmolStr;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 const MAX_USERS: usize = 50_000;
 
@@ -166,9 +168,8 @@ pub(super) fn delete(txn: &mut Transaction, domain: &str, resource: u64) -> Resu
             .collect::<Vec<_>>()
             .into_iter()
             .for_each(|node| node::apply::remove(txn, node));
-        remember(txn, id);
-        forget(txn, id);
-        update_groups(txn, id);
+        leave_groups(txn, &[id]);
+        unlink(txn, id);
         return audited("scim.delete", &user, "the user remains, because an admin has disabled them");
     }
     delete_with_nodes(txn, id)?;
@@ -201,21 +202,37 @@ pub(in crate::people) fn detach(txn: &mut Transaction, id: UserId) -> Result<(),
     Ok(())
 }
 
-/// Keeps what identifies a user's record, which is about to be deleted.
-pub(super) fn remember(txn: &mut Transaction, id: UserId) {
+/// Deletes a user's record, and keeps the parts that identify it.
+pub(super) fn unlink(txn: &mut Transaction, id: UserId) {
     let Some(record) = user(txn, id).cloned() else { return };
+    txn.delete::<DirectoryUsers>(&id);
     edit_person(txn, id, |person| person.former_record = Some(Resource { attributes: String::new(), ..record }));
 }
 
-/// Handles a deleted user.
-pub(in crate::people) fn forget(txn: &mut Transaction, id: UserId) {
-    let Some(record) = user(txn, id).cloned() else { return };
-    txn.delete::<DirectoryUsers>(&id);
-    for mut group in
-        groups(txn, &record.domain).filter(|group| group.content.contains(&record.id)).cloned().collect::<Vec<_>>()
-    {
-        group.content.remove(&record.id);
-        txn.put::<DirectoryGroups>(group.id, Resource { version: txn.serial(), ..group });
+/// Handles deleted users.
+pub(in crate::people) fn forget(txn: &mut Transaction, ids: &[UserId]) {
+    leave_groups(txn, ids);
+    ids.iter().for_each(|id| txn.delete::<DirectoryUsers>(id));
+}
+
+fn leave_groups(txn: &mut Transaction, ids: &[UserId]) {
+    let leavers = directory::groups_with(txn, ids)
+        .map(|(group, members)| (group.id, members.into_iter().map(|(member, _)| member).collect()))
+        .collect();
+    edit_members(txn, leavers, |content, member| _ = content.remove(&member));
+}
+
+/// The resource IDs of some users, by the ID of a group.
+pub(crate) type MembersByGroup = BTreeMap<u64, Vec<u64>>;
+
+/// Writes each group once, because a write copies all of its members.
+fn edit_members(txn: &mut Transaction, changes: MembersByGroup, edit: fn(&mut BTreeSet<u64>, u64)) {
+    for (id, members) in changes {
+        let Some(mut group) = txn.tables.directory_groups.get(&id).map(|it| DirectoryGroup::clone(it)) else {
+            continue;
+        };
+        members.into_iter().for_each(|member| edit(&mut group.content, member));
+        txn.put::<DirectoryGroups>(id, Resource { version: txn.serial(), ..group });
     }
 }
 
@@ -240,8 +257,13 @@ pub(crate) fn memberships(state: &State, id: UserId) -> Memberships {
 }
 
 /// Completes the link of a user who came back from the trash. They rejoin only the groups that the directory has not
-/// written since, because any such write may have been meant to remove them.
-pub(crate) fn restore(txn: &mut Transaction, id: UserId, memberships: &Memberships) -> Result<(), Refused> {
+/// written since, because any such write may have been meant to remove them. Pass `returning` to [`rejoin`] afterward.
+pub(crate) fn restore(
+    txn: &mut Transaction,
+    id: UserId,
+    memberships: &Memberships,
+    returning: &mut MembersByGroup,
+) -> Result<(), Refused> {
     let Some(record) = user(txn, id).cloned() else { return Ok(()) };
     if let Some(id) = first_duplicate(txn, id, &record) {
         return Err(TrashConflict::UserReplaced { id, remedy: "delete".into() }.into());
@@ -251,15 +273,24 @@ pub(crate) fn restore(txn: &mut Transaction, id: UserId, memberships: &Membershi
         return Err(TrashConflict::UserReplaced { id: other.id, remedy: "delete".into() }.into());
     }
     if !txn.tables.directories.contains_key(&record.domain) {
-        remember(txn, id);
-        txn.delete::<DirectoryUsers>(&id);
+        unlink(txn, id);
     }
-    let unchanged = groups(txn, &record.domain).filter(|group| memberships.contains(&(group.id, group.modified)));
-    for mut group in unchanged.cloned().collect::<Vec<_>>() {
-        group.content.insert(record.id);
-        txn.put::<DirectoryGroups>(group.id, Resource { version: txn.serial(), ..group });
+    for (group, modified) in memberships {
+        if txn
+            .tables
+            .directory_groups
+            .get(group)
+            .is_some_and(|it| it.domain == record.domain && it.modified == *modified)
+        {
+            returning.entry(*group).or_default().push(record.id);
+        }
     }
     Ok(())
+}
+
+/// Adds restored users to their groups.
+pub(crate) fn rejoin(txn: &mut Transaction, returning: MembersByGroup) {
+    edit_members(txn, returning, |content, member| _ = content.insert(member));
 }
 
 /// Finds another user of the same directory who has a record's name or `externalId`.

@@ -135,6 +135,34 @@ fn restored_user_counts_toward_the_limit_on_memberships() {
 }
 
 #[test]
+fn users_who_are_restored_together_rejoin_their_own_groups() {
+    let mut world = connected();
+    for name in ["ann", "ben", "cat"] {
+        let revision =
+            Revision { replaces: None, attributes: String::new(), name: name.into(), external_id: String::new() };
+        let profile = Profile { display_name: String::new(), email: String::new(), is_active: true };
+        let (token, change) = (SecretHash::of("token"), Box::new(Provision::PutUser(revision, profile)));
+        edit(&mut world, PeopleEdit::Directory(DirectoryEdit::Provision { token, change })).unwrap();
+    }
+    let (users, members): (Vec<UserId>, Vec<u64>) =
+        directory::users(&world.state, "example.com").map(|(id, it)| (id, it.id)).unzip();
+    put_group(&mut world, None, "all", &members);
+    put_group(&mut world, None, "some", &members[1..]);
+    let memberships = |world: &World| {
+        let of_groups: Vec<_> = directory::groups(&world.state, "example.com").map(|it| it.content.clone()).collect();
+        let of_users: Vec<_> = users.iter().map(|id| world.state.user(*id).unwrap().access.groups.clone()).collect();
+        (of_groups, of_users)
+    };
+    let before = memberships(&world);
+    for &id in &users[..2] {
+        world.ok(Command::DeleteUser { id });
+    }
+    assert!(directory::groups(&world.state, "example.com").all(|group| group.content.len() == 1));
+    world.ok(Command::Trash(TrashEdit::Restore(users[..2].iter().map(|id| format!("user:{id}")).collect())));
+    assert_eq!(memberships(&world), before);
+}
+
+#[test]
 fn import_cannot_grow_memberships_beyond_the_limit() {
     let mut old = World::with_format(settings(), PREVIOUS_FORMAT);
     host(&mut old);
