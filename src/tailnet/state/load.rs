@@ -73,13 +73,8 @@ impl State {
         let deletions =
             self.rows_of(kinds).into_iter().map(|row| Write { key: row.key, before: row.value, after: None });
         let writes: Vec<Write> = deletions.chain(rows.into_iter().map(Write::inserting)).collect();
+        self.state_hash.follow(&writes);
         for write in writes {
-            if let Some(before) = &write.before {
-                self.state_hash.remove(&write.key, before);
-            }
-            if let Some(after) = &write.after {
-                self.state_hash.add(&write.key, after);
-            }
             match Directory::split_key(&write.key).map(|(id, key)| (id, key.to_vec())) {
                 Some((id, key)) => self.hosted.load_write(id, Write { key, ..write })?,
                 None => _ = table::load_row(self, &write.key, write.after.as_deref(), false)?,

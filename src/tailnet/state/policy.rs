@@ -71,7 +71,7 @@ pub(crate) fn put(
         return Ok(Done::PolicyVersion(current.version));
     }
     let policy = next(txn, text, author, restores);
-    txn.put::<PolicyHistory>(current.version, PolicyText::clone(&current));
+    txn.put_moved::<PolicyHistory>(current.version, current);
     prune_history(txn);
     replace(txn, policy)
 }

@@ -1,7 +1,8 @@
 //! An incremental hash of all records, for comparing replicas. Each command hashes only the records that it writes.
 
+use crate::apply::Write;
 use crate::table;
-use blake2s_simd::many::{HashManyJob, hash_many};
+use blake2s_simd::many::{HashManyJob, hash_many, update_many};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
@@ -33,6 +34,24 @@ impl StateHash {
     /// Removes a stored record from the hash.
     pub fn remove(&mut self, key: &[u8], value: &[u8]) {
         self.remove_hashed(key, KindHash::of_record(key, value));
+    }
+
+    /// Removes the old records of some writes, and adds the new ones. It hashes several at once, with SIMD.
+    pub(crate) fn follow(&mut self, writes: &[Write]) {
+        let mut jobs = Vec::new();
+        for Write { key, before, after } in writes {
+            for (value, is_added) in [(before, false), (after, true)] {
+                let Some(value) = value.as_deref() else { continue };
+                let mut state = blake2s_simd::State::new();
+                write_prefix(key, value, |bytes| _ = state.update(bytes));
+                jobs.push((state, value, key.as_slice(), is_added));
+            }
+        }
+        update_many(jobs.iter_mut().map(|(state, value, ..)| (state, *value)));
+        for (state, _, key, is_added) in jobs {
+            let record = KindHash::new(1, *state.finalize().as_array());
+            if is_added { self.add_hashed(key, record) } else { self.remove_hashed(key, record) }
+        }
     }
 
     /// Adds a record, given its [`KindHash::of_record`].
@@ -154,10 +173,15 @@ fn hash(key: &[u8], value: &[u8]) -> [u64; 4] {
 
 /// Writes the bytes that a record's hash covers.
 fn write_input(key: &[u8], value: &[u8], mut write: impl FnMut(&[u8])) {
-    for part in [key, value] {
-        write(&(part.len() as u64).to_be_bytes());
-        write(part);
-    }
+    write_prefix(key, value, &mut write);
+    write(value);
+}
+
+/// Writes those of the bytes that come before the value.
+fn write_prefix(key: &[u8], value: &[u8], mut write: impl FnMut(&[u8])) {
+    write(&(key.len() as u64).to_be_bytes());
+    write(key);
+    write(&(value.len() as u64).to_be_bytes());
 }
 
 fn words(bytes: &[u8; 32]) -> [u64; 4] {
@@ -193,6 +217,19 @@ mod tests {
             incremental.add(&key, &value);
         }
         assert_eq!(bulk.finish(), incremental);
+    }
+
+    #[test]
+    fn hash_of_a_batch_equals_incremental_hash() {
+        let (mut batch, mut incremental, mut writes) = (StateHash::default(), StateHash::default(), Vec::new());
+        for length in (0..300).chain([100_000, 1]) {
+            let (key, old, new) = (vec![(length % 3) as u8, 1], vec![1; length / 2], vec![length as u8; length]);
+            batch.add(&key, &old);
+            incremental.add(&key, &new);
+            writes.push(Write { key, before: Some(old), after: Some(new) });
+        }
+        batch.follow(&writes);
+        assert_eq!(batch, incremental);
     }
 
     #[test]

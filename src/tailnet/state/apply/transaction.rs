@@ -32,6 +32,8 @@ pub(crate) struct Transaction<'a> {
     /// Indexed by stored key.
     written: BTreeMap<Vec<u8>, WrittenRecord>,
     touched: WriteSet,
+    /// The record that was last passed to [`Self::put_moved`].
+    moved: Option<Arc<dyn StoredRecord>>,
     /// The caller that proposed the command.
     pub caller: Caller,
     pub rank: Rank,
@@ -128,6 +130,7 @@ impl<'a> Transaction<'a> {
             clock,
             written,
             touched,
+            moved: None,
             caller: Caller::default(),
             rank: Rank::Other,
             operators: Operators::default(),
@@ -208,6 +211,13 @@ impl<'a> Transaction<'a> {
         self.write::<T>(key, old, Some(Arc::new(record)));
     }
 
+    /// Writes a large record that this command removes from another row, so that it is shared and encoded only once.
+    pub fn put_moved<T: Table>(&mut self, key: T::Key, record: Arc<T::Record>) {
+        self.moved = Some(record.clone() as Arc<dyn StoredRecord>);
+        let old = T::get(&self.state.tables, &key);
+        self.write::<T>(key, old, Some(record));
+    }
+
     /// Deletes a record if it exists, with the rows that are declared to be part of it.
     pub fn delete<T: Table>(&mut self, key: &T::Key) {
         let Some(old) = T::get(&self.state.tables, key) else { return };
@@ -217,8 +227,9 @@ impl<'a> Transaction<'a> {
 
     fn write<T: Table>(&mut self, key: T::Key, old: Option<Arc<T::Record>>, new: Option<Arc<T::Record>>) {
         T::touch(&mut self.touched, &key);
-        if self.touched.has_node_context() || self.touched.lock {
-            // Capture the original state for `context_before`, and because the lock's log cannot undo an entry.
+        if self.touched.has_node_context() || self.touched.lock || self.touched.policy {
+            // Capture the original state for `context_before`, and because undoing a write can restore neither the
+            // lock's log nor the cached names of the policy.
             self.before();
         }
         self.undo.add::<T>(&key, &old, &new);
@@ -365,17 +376,10 @@ impl<'a> Transaction<'a> {
 
     /// Updates the state hash, and returns the changes and the rows to store.
     pub fn finish(mut self, outcome: Outcome) -> (Applied, HostedChanges) {
-        let (writes, changes) = self.settle();
-        let mut rows = Vec::with_capacity(writes.len() + self.hosted_writes.len());
-        for Write { key, before, after } in writes.into_iter().chain(self.hosted_writes) {
-            if let Some(before) = &before {
-                self.state.state_hash.remove(&key, before);
-            }
-            if let Some(after) = &after {
-                self.state.state_hash.add(&key, after);
-            }
-            rows.push(Row { key, value: after });
-        }
+        let (mut writes, changes) = self.settle();
+        writes.append(&mut self.hosted_writes);
+        self.state.state_hash.follow(&writes);
+        let rows = writes.into_iter().map(|write| Row { key: write.key, value: write.after }).collect();
         (Applied { outcome, changes, rows }, self.hosted_changes)
     }
 
@@ -390,7 +394,13 @@ impl<'a> Transaction<'a> {
         routes::elect(self);
         service::approvals::reconcile(self);
         let changes = self.changes();
-        let encode = |record: Option<Arc<dyn StoredRecord>>| record.map(|record| record.value());
+        let moved = self.moved.take().map(|record| (record.value(), record));
+        let encode = |record: Option<Arc<dyn StoredRecord>>| {
+            record.map(|record| match &moved {
+                Some((value, shared)) if Arc::ptr_eq(shared, &record) => value.clone(),
+                _ => record.value(),
+            })
+        };
         let write = |(key, WrittenRecord { before, now })| Write { key, before: encode(before), after: encode(now) };
         let mut written = std::mem::take(&mut self.written);
         // A record that this command created and deleted was never stored.

@@ -6,6 +6,7 @@
 use crate::apply::Transaction;
 use crate::table::PolicyTable;
 use crate::{AuditChange, AuditTarget, User, audit};
+use quorumscale_util::text_file::without_mark;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -33,10 +34,12 @@ pub(crate) fn changes(txn: &Transaction) -> Vec<AuditChange> {
     if !txn.touched().policy {
         return Vec::new();
     }
-    let outlines = [txn.record_before::<PolicyTable>(&()), txn.policy().cloned()];
-    let [Some(old), Some(new)] =
-        outlines.map(|policy| Outline::of(&crate::policy::readable(txn, policy.as_ref().map_or("{}", |it| &it.text))))
-    else {
+    let policies = [txn.record_before::<PolicyTable>(&()), txn.policy().cloned()];
+    let texts = policies.each_ref().map(|policy| policy.as_ref().map_or("{}", |it| without_mark(&it.text)));
+    if texts.iter().any(|text| text.len() > MAX_TEXT) {
+        return Vec::new();
+    }
+    let [Some(old), Some(new)] = texts.map(|text| Outline::of(&crate::policy::readable(txn, text))) else {
         return Vec::new();
     };
     let sections: BTreeSet<_> = old.sections.keys().chain(new.sections.keys()).collect();
@@ -111,7 +114,6 @@ fn names_in(list: &Value) -> Names {
 
 impl Outline {
     fn of(text: &str) -> Option<Self> {
-        let text = Some(quorumscale_util::text_file::without_mark(text)).filter(|text| text.len() <= MAX_TEXT)?;
         let policy: Value = jsonc_parser::parse_to_serde_value(text, &Default::default()).ok()?;
         let mut outline = Self::default();
         for (name, content) in policy.as_object()? {

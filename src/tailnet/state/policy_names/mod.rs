@@ -29,6 +29,7 @@ use crate::table::{PolicyNames, Table};
 use crate::{PolicyText, Service, ServiceName, State, Time, User, UserId, changed_keys::ChangedKeys};
 use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::sync::{Arc, OnceLock};
 
@@ -228,6 +229,18 @@ pub(crate) struct NameIndex {
 fn in_policy(state: &State) -> &scan::Names {
     let scan = || scan::Names::of(state.policy().map_or("", |policy| &policy.text));
     state.indexes.features.policy_names.in_policy.get_or_init(scan)
+}
+
+/// Returns the keys of `tagOwners` in a state's policy, as the rules of `current` read it. The text is scanned only if
+/// its names have not been found yet.
+pub(crate) fn defined_tags<'s>(state: &'s State, current: &State) -> Cow<'s, BTreeSet<String>> {
+    match state.indexes.features.policy_names.in_policy.get().filter(|_| current.has_current_rules()) {
+        Some(names) => Cow::Borrowed(&names.defined_tags),
+        None => {
+            let text = crate::policy::readable(current, state.policy().map_or("", |policy| &policy.text));
+            Cow::Owned(scan::defined_tags(&text))
+        }
+    }
 }
 
 pub(crate) fn reindex(ix: &mut Indexes, key: &str, old: Option<&Binding>, new: Option<&Binding>) {

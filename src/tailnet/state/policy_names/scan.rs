@@ -7,6 +7,7 @@ use crate::apps::AppName;
 use ipnet::IpNet;
 use jsonc_parser::Scanner;
 use jsonc_parser::tokens::Token;
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
@@ -37,6 +38,43 @@ pub(super) struct Names {
     pub apps: BTreeSet<AppName>,
     /// Single addresses. A range is meant for whichever nodes are in it.
     pub addresses: BTreeSet<IpAddr>,
+    /// The keys of `tagOwners`. They are not bound, and are only here to save another pass over the text.
+    pub defined_tags: BTreeSet<String>,
+}
+
+/// Collects the keys of `tagOwners` from a policy's tokens.
+#[derive(Default)]
+struct TagOwners<'t> {
+    tags: BTreeSet<String>,
+    depth: i32,
+    in_section: bool,
+    name: Cow<'t, str>,
+}
+
+impl<'t> TagOwners<'t> {
+    fn read(&mut self, token: Token<'t>) {
+        match token {
+            Token::OpenBrace | Token::OpenBracket => self.depth += 1,
+            Token::CloseBrace | Token::CloseBracket => self.depth -= 1,
+            Token::String(text) => self.name = text,
+            Token::Colon if self.depth == 1 => self.in_section = self.name.eq_ignore_ascii_case("tagOwners"),
+            Token::Colon if self.depth == 2 && self.in_section => _ = self.tags.insert(self.name.to_string()),
+            _ => {}
+        }
+    }
+}
+
+/// Returns the keys of a policy's `tagOwners`.
+pub(super) fn defined_tags(policy: &str) -> BTreeSet<String> {
+    let mut owners = TagOwners::default();
+    tokens(policy).for_each(|token| owners.read(token));
+    owners.tags
+}
+
+/// Returns the tokens before the first error.
+fn tokens(policy: &str) -> impl Iterator<Item = Token<'_>> {
+    let mut scanner = Scanner::new(quorumscale_util::text_file::without_mark(policy), &Default::default());
+    std::iter::from_fn(move || scanner.scan().ok().flatten())
 }
 
 impl Names {
@@ -47,23 +85,24 @@ impl Names {
     /// Ignores the remaining names once there are more keys than `limit`.
     fn up_to(policy: &str, limit: usize) -> Self {
         let policy = &quorumscale_util::hujson::normalize(policy);
-        let mut scanner = Scanner::new(quorumscale_util::text_file::without_mark(policy), &Default::default());
-        let mut names = Self::default();
+        let (mut names, mut owners) = (Self::default(), TagOwners::default());
         let mut add = |text: &str| {
             if names.key_count() <= limit {
                 names.add_string(text);
             }
         };
-        while let Ok(Some(token)) = scanner.scan() {
-            match token {
-                Token::String(text) => add(&text),
+        for token in tokens(policy) {
+            match &token {
+                Token::String(text) => add(text),
                 // A rule that is commented out keeps its meaning until it is turned on again.
                 Token::CommentLine(text) | Token::CommentBlock(text) => {
                     text.split('"').skip(1).step_by(2).for_each(&mut add);
                 }
                 _ => {}
             }
+            owners.read(token);
         }
+        names.defined_tags = owners.tags;
         for spellings in names.users.values_mut() {
             spellings.sort_unstable();
             spellings.dedup();
@@ -121,6 +160,14 @@ mod tests {
             assert!(check_count(&format!("{full} // \"{extra}\"")).is_err(), "{extra}");
         }
         assert_eq!(Names::up_to(&full, 10).key_count(), 11);
+    }
+
+    #[test]
+    fn both_scans_find_only_the_keys_of_tag_owners() {
+        let policy =
+            r#"{"groups": {"group:a": []}, "TagOwners": {"tag:a": ["tag:b"], /* "tag:c": [], */ "tag:d": []}}"#;
+        assert_eq!(Vec::from_iter(defined_tags(policy)), ["tag:a", "tag:d"]);
+        assert_eq!(Names::of(policy).defined_tags, defined_tags(policy));
     }
 
     #[test]
