@@ -1,6 +1,6 @@
 """Generates requests from the OpenAPI documents and the settings catalog. Each string, list and map is sent at a tenth of
 its limit, at the limit and past it, by each kind of caller who may use the operation. clients.py covers
-the requests of clients.
+the requests of clients, and scim.py the changes to a full directory.
 
 The suite fails if a field has no limit, if a request past a limit is accepted, if ten times the size costs much more than
 ten times the CPU time or memory, if one step keeps other work waiting, or if the replica exceeds its memory cap.
@@ -16,6 +16,7 @@ import time
 import urllib.parse
 
 import clients
+import scim
 from growth import check_growth, fail, failures
 from replica import Replica
 from samples import POLICY, fields, sample, text_for
@@ -158,7 +159,7 @@ def check_steps(replica):
 
 
 sys.stdout.reconfigure(line_buffering=True)
-for part in [run, run_clients]:
+for part in [run, run_clients, *([scim.run] if re.search(os.environ.get("ONLY", ""), "scim groups") else [])]:
     with tempfile.TemporaryDirectory() as work:
         server = Replica(sys.argv[1], work)
         try:
