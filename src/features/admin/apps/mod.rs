@@ -71,7 +71,9 @@ async fn try_put(
     }
     let old = existing.map(|name| find(&view, name)).transpose()?;
     let put = request.command(&view, old.map(AsRef::as_ref))?;
-    if options.settings.config(&view).is_own_name(put.spec.domain.as_str()) {
+    // A name that the configuration has taken since must not block other changes, such as removing someone's access.
+    let is_new_domain = old.is_none_or(|old| old.spec.domain != put.spec.domain);
+    if is_new_domain && options.settings.config(&view).is_own_name(put.spec.domain.as_str()) {
         return Err(OperationError::conflict(format!("{} is the server's name: choose another", put.spec.domain)));
     }
     let name = put.name.clone();
