@@ -1,6 +1,6 @@
 //! The DNS provider, and the features that use it.
 
-use crate::Config;
+use crate::{Config, key};
 use quorumscale_dns::provider::DnsProvider;
 use quorumscale_dns::{Certificates, DnsSettings};
 
@@ -67,9 +67,16 @@ pub fn is_secret(field: &str) -> bool {
 impl Config {
     /// Returns true for the names of the control server and the relay, which are never forwarded to a node.
     pub fn is_own_name(&self, name: &str) -> bool {
-        let trusted = self.get(crate::key::TRUSTED_HOSTS);
-        let others = self.derp.server.iter().map(|relay| &relay.host_name).chain(&trusted);
-        others.map(String::as_str).chain([self.server_url.host()]).any(|own| own.eq_ignore_ascii_case(name))
+        self.own_names().iter().any(|(own, _)| own.eq_ignore_ascii_case(name))
+    }
+
+    /// Returns the names that [`Self::is_own_name`] matches, each with the key that sets it.
+    pub fn own_names(&self) -> Vec<(String, &'static str)> {
+        // This comes first, because the relay's name defaults to it.
+        let mut names = vec![(self.server_url.host().to_owned(), key::SERVER_URL.name())];
+        names.extend(self.derp.server.iter().map(|relay| (relay.host_name.clone(), key::DERP_SERVER_HOSTNAME.name())));
+        names.extend(self.get(key::TRUSTED_HOSTS).into_iter().map(|name| (name, key::TRUSTED_HOSTS.name())));
+        names
     }
 
     /// Returns the provider through which nodes get their certificates.

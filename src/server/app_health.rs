@@ -1,7 +1,9 @@
 //! Reports this replica's health checks in `cluster status` and `apps status`.
 
+use quorumscale_admin::own_names;
 use quorumscale_apps::{Proxy, TargetHealth};
 use quorumscale_cluster::{Cluster, Concern};
+use quorumscale_config::{Config, LiveConfig};
 use quorumscale_state::{IngressHealth, State, apps};
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,22 +11,30 @@ use std::time::Duration;
 const INTERVAL: Duration = Duration::from_secs(5);
 
 /// Runs until the future is dropped.
-pub async fn run(cluster: Cluster, proxy: Proxy) {
+pub async fn run(cluster: Cluster, config: LiveConfig, proxy: Proxy) {
     let proxy = Arc::new(proxy);
     quorumscale_api::apps::status::serve_checks(&cluster, &proxy);
+    own_names::serve(&cluster, config.clone());
     loop {
         cluster.metronome().tick(INTERVAL).await;
         let view = cluster.view();
         let serves = apps::exist(&view) && !view.is_witness(cluster.id());
         let problem = match view.ingress_health(cluster.id()) {
             _ if !serves => None,
-            IngressHealth::Healthy => without_target(&view, &proxy),
+            IngressHealth::Healthy => with_own_name(&view, &config.borrow()).or_else(|| without_target(&view, &proxy)),
             // The status shows a replica that is down, and a start takes a moment.
             IngressHealth::Disabled | IngressHealth::ReplicaDown | IngressHealth::Starting => None,
             health => Some(format!("cannot serve applications: {}", health.to_string().replace('\n', "; "))),
         };
         cluster.report(Concern::AppUnavailable, problem);
     }
+}
+
+fn with_own_name(view: &State, config: &Config) -> Option<String> {
+    apps::all(view).find_map(|app| {
+        let problem = own_names::local_problem(config, app.spec.domain.as_str())?;
+        Some(format!("cannot serve the application {}: {problem}", app.name.label()))
+    })
 }
 
 fn without_target(view: &State, proxy: &Proxy) -> Option<String> {

@@ -279,7 +279,7 @@ async fn serve(mut config: Config, attempt: &mut Option<Attempt>) -> Result<(), 
     spawn_cancellable(&stop, join_check::run(cluster.clone(), config.clone(), live.clone(), join_problem));
     spawn_cancellable(&stop, dns_records::run(cluster.clone(), live.clone()));
     spawn_cancellable(&stop, dns_records::applications::run(cluster.clone(), live.clone()));
-    spawn_cancellable(&stop, app_health::run(cluster.clone(), proxy));
+    spawn_cancellable(&stop, app_health::run(cluster.clone(), live.clone(), proxy));
     spawn_cancellable(&stop, ownership::run(cluster.clone(), live.clone()));
     let counting = relay_handle.clone();
     let sources = sampler::Sources {

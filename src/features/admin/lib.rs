@@ -40,6 +40,7 @@ pub mod managed;
 pub mod nodes;
 pub mod oauth_clients;
 mod options;
+pub mod own_names;
 pub mod policy;
 pub mod provider_move;
 pub mod relays;

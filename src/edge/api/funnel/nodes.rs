@@ -11,6 +11,7 @@ use axum::extract::State;
 use quorumscale_admin::error::OperationError;
 use quorumscale_admin::formats;
 use quorumscale_admin::funnel::forwarding::{self, NotForwarded};
+use quorumscale_admin::own_names::OwnNames;
 use quorumscale_policy::PolicyView;
 use quorumscale_state::{Node, NodeId, Owner, State as View, funnel_domains};
 use schemars::JsonSchema;
@@ -39,18 +40,23 @@ pub(crate) async fn list(
     let policy = options.policies.in_force(&view);
     let mut all: Vec<_> = view.funnel_nodes().collect();
     all.sort_unstable_by(|a, b| a.given_name.cmp(&b.given_name));
+    let own = OwnNames::collect(&options, &view).await;
     let mut nodes = Vec::new();
     for node in &all[page.within(all.len())] {
-        nodes.push(describe(&options, &view, &policy, node));
+        nodes.push(describe(&options, &view, &policy, &own, node));
     }
     Ok(Json(FunnelNodeList { nodes: futures::future::join_all(nodes).await, total: all.len() }))
 }
 
 /// Returns true if a node accepted a connection for its own name or a custom domain, and false if that is unknown.
-async fn verify(options: &Options, view: &View, node: &Node) -> Result<bool, Blocked> {
+async fn verify(options: &Options, view: &View, own: &OwnNames, node: &Node) -> Result<bool, Blocked> {
     let own_name = view.domain_name(node).unwrap_or_default();
     let mut names = vec![own_name.as_str()];
     names.extend(funnel_domains::of_node(view, node.id).map(String::as_str));
+    names.retain(|name| !own.is_everywhere(name));
+    if names.is_empty() {
+        return Err(Blocked::NoName);
+    }
     match forwarding::accepts(options, view, node, &names).await? {
         Some(true) => Ok(true),
         Some(false) => Err(Blocked::Refusing),
@@ -58,12 +64,16 @@ async fn verify(options: &Options, view: &View, node: &Node) -> Result<bool, Blo
     }
 }
 
-async fn describe(options: &Options, view: &View, policy: &PolicyView, node: &Node) -> FunnelNode {
-    let result = verify(options, view, node).await;
+async fn describe(options: &Options, view: &View, policy: &PolicyView, own: &OwnNames, node: &Node) -> FunnelNode {
+    let result = verify(options, view, own, node).await;
+    let dns_name = view.domain_name(node).unwrap_or_default();
+    // The node may still be public through another replica or a custom domain, so a conflict doesn't always block it.
+    let problems = result.as_ref().err().map(ToString::to_string).into_iter().chain(own.problem(&dns_name));
+    let reason = problems.map(|problem| sentence(&problem)).reduce(|first, second| format!("{first} {second}"));
     FunnelNode {
         id: node.id.to_string(),
         name: node.given_name.clone(),
-        dns_name: view.domain_name(node).unwrap_or_default(),
+        dns_name,
         owner: match &node.owner {
             Owner::User(user) => view.user(*user).map(|user| user.name.clone()).into_iter().collect(),
             Owner::Tags(tags) => tags.iter().map(|tag| tag.as_str().to_owned()).collect(),
@@ -74,7 +84,7 @@ async fn describe(options: &Options, view: &View, policy: &PolicyView, node: &No
             Ok(_) => FunnelNodeState::Offline,
         },
         verified: matches!(result, Ok(true)),
-        reason: result.err().map(|blocked| sentence(&blocked.to_string())),
+        reason,
         ports: if policy.check_funnel(view, node).is_ok() { policy.funnel_ports(view, node) } else { Vec::new() },
     }
 }
@@ -85,6 +95,8 @@ enum Blocked {
     NotForwarded(#[from] NotForwarded),
     #[error("the node does not serve its current name on an allowed port: run \"tailscale funnel\" on it again")]
     Refusing,
+    #[error("no ingress forwards the node's name")]
+    NoName,
 }
 
 /// Returns the sorted IDs of the nodes that the policy permits and that an ingress forwards connections to.

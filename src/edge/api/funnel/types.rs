@@ -109,7 +109,7 @@ pub struct FunnelNode {
     /// replica could not reach in time.
     #[serde(default)]
     pub verified: bool,
-    /// The reason that the node is `blocked`.
+    /// The reason that the node is `blocked`, or that a replica does not forward its name.
     pub reason: Option<String>,
 }
 

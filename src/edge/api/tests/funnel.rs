@@ -211,6 +211,31 @@ async fn names_that_the_ingress_never_forwards_are_refused() {
 }
 
 #[tokio::test]
+async fn status_reports_published_names_that_became_the_servers_own() {
+    let world = enabled().await;
+    let policy = r#"{"tagOwners": {"tag:web": []}, "nodeAttrs": [{"target": ["tag:web"], "attr": ["funnel"]}]}"#;
+    world.ok("PUT", "/policy", json!({"policy": policy})).await;
+    publish(&world, "web").await;
+    world.publish_app("wiki", &[]).await;
+    assert_eq!(world.ok("GET", "/funnel/nodes", Value::Null).await["nodes"][0]["state"], "public");
+    let config = quorumscale_config::Config::of_text("trusted_hosts: [wiki.example.org, web.example.com]");
+    let settings = quorumscale_settings::TailnetSettings::new(world.cluster.clone(), config);
+    let world = World { api: router(Options { settings, ..world.options.clone() }), ..world };
+    let has_fix = |message: &Value, name: &str| {
+        let message = message.as_str().unwrap();
+        message.contains(&format!("On replica 1, {name}")) && message.contains("remove it from trusted_hosts")
+    };
+
+    let app = world.ok("GET", "/apps/wiki/status", Value::Null).await;
+    assert_eq!([&app["state"], &app["steps"][0]["state"]], ["failed", "failed"], "{app}");
+    assert!(has_fix(&app["steps"][0]["message"], "wiki.example.org"), "{app}");
+    let node = world.ok("GET", "/funnel/nodes", Value::Null).await["nodes"][0].take();
+    assert!(node["state"] == "blocked" && has_fix(&node["reason"], "web.example.com"), "{node}");
+    // The conflict doesn't block other changes.
+    world.ok("POST", "/apps/wiki", json!({"targets": ["web:81"]})).await;
+}
+
+#[tokio::test]
 async fn preview_of_a_new_name_shows_the_funnel_that_stops() {
     let world = enabled().await;
     publish(&world, "web").await;

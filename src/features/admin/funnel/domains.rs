@@ -2,6 +2,7 @@
 
 use super::forwarding::{self, NotForwarded};
 use crate::error::OperationError;
+use crate::own_names::OwnNames;
 use crate::{Options, edit_feature, formats};
 use quorumscale_cluster::WriteContext;
 use quorumscale_policy::FunnelDenied;
@@ -48,7 +49,8 @@ pub struct FunnelDomainHost {
 }
 
 pub async fn all(options: &Options, view: &View) -> FunnelDomains {
-    let checks: Vec<_> = funnel_domains::all(view).map(|(domain, _)| describe(options, view, domain)).collect();
+    let own = OwnNames::collect(options, view).await;
+    let checks: Vec<_> = funnel_domains::all(view).map(|(domain, _)| describe(options, view, &own, domain)).collect();
     FunnelDomains { domains: futures::future::join_all(checks).await }
 }
 
@@ -78,7 +80,9 @@ pub async fn set(
     } else {
         edit_feature(options, ctx, "setting the domain", Command::FunnelDomain(SetFunnelDomain { domain, nodes }))
             .await?;
-        return Ok(describe(options, &options.cluster.view(), &name).await);
+        let view = options.cluster.view();
+        let own = OwnNames::collect(options, &view).await;
+        return Ok(describe(options, &view, &own, &name).await);
     };
     Err(OperationError::conflict(format!("{name} {problem}")))
 }
@@ -91,9 +95,11 @@ pub async fn delete(options: &Options, ctx: WriteContext, domain: &str) -> Resul
     edit_feature(options, ctx, "deleting the domain", Command::FunnelDomain(edit)).await.map(drop)
 }
 
-async fn describe(options: &Options, view: &View, domain: &str) -> FunnelDomain {
-    let hosts: Vec<_> =
-        funnel_domains::hosts(view, domain).iter().map(|host| describe_host(options, view, domain, host)).collect();
+async fn describe(options: &Options, view: &View, own: &OwnNames, domain: &str) -> FunnelDomain {
+    let hosts: Vec<_> = funnel_domains::hosts(view, domain)
+        .iter()
+        .map(|host| describe_host(options, view, own, domain, host))
+        .collect();
     let (hosts, dns_problem) =
         futures::future::join(futures::future::join_all(hosts), dns_problem(options, view, domain)).await;
     let target = format!("{domain}:443");
@@ -106,8 +112,17 @@ async fn describe(options: &Options, view: &View, domain: &str) -> FunnelDomain 
     FunnelDomain { domain: domain.into(), hosts, dns_problem, command }
 }
 
-async fn describe_host(options: &Options, view: &View, domain: &str, host: &DomainHost) -> FunnelDomainHost {
-    let result = verify(options, view, domain, host).await;
+async fn describe_host(
+    options: &Options,
+    view: &View,
+    own: &OwnNames,
+    domain: &str,
+    host: &DomainHost,
+) -> FunnelDomainHost {
+    let result = match own.problem(domain) {
+        Some(problem) => Err(HostProblem::OwnName(problem)),
+        None => verify(options, view, domain, host).await,
+    };
     FunnelDomainHost {
         id: host.node.to_string(),
         name: view.node(host.node).map_or(format!("node {}", host.node), |node| node.given_name.clone()),
@@ -122,8 +137,8 @@ enum HostProblem {
     Gone,
     #[error(transparent)]
     Denied(#[from] FunnelDenied),
-    #[error("the server or its relay uses this name: remove it from trusted_hosts, or choose another domain")]
-    OwnName,
+    #[error("{0}")]
+    OwnName(String),
     #[error("this node is offline")]
     Offline,
     #[error("this node is not running a Funnel yet")]
@@ -136,9 +151,6 @@ enum HostProblem {
 
 /// Returns true if a host accepted a connection for the domain, and false if the test was inconclusive.
 async fn verify(options: &Options, view: &View, domain: &str, host: &DomainHost) -> Result<bool, HostProblem> {
-    if options.settings.config(view).is_own_name(domain) {
-        return Err(HostProblem::OwnName);
-    }
     let node = host.resolve(view).ok_or(HostProblem::Gone)?;
     options.policies.in_force(view).check_funnel(view, node)?;
     if !view.is_online(node.id) {

@@ -14,6 +14,7 @@ use axum::extract::{Path, State};
 use quorumscale_admin::apps::{self, certificates};
 use quorumscale_admin::diagnose::FindingStatus;
 use quorumscale_admin::error::OperationError;
+use quorumscale_admin::own_names::OwnNames;
 use quorumscale_cluster::{Cluster, WriteContext};
 use quorumscale_config::Config;
 use quorumscale_dns::public_name::{self, Entrances, Misdirected};
@@ -103,9 +104,20 @@ async fn check(options: &Options, view: &View, app: &Arc<App>) -> AppStatus {
     let id = certificates::id(&config, app);
     let has_certificate = view.issued_certificate(&id).is_some();
     let cluster = &options.cluster;
-    let (mut dns, targets) =
-        tokio::join!(dns(cluster, &config, view, app, has_certificate), targets::check(cluster, view, app));
-    let ingress = steps::ingresses(view, cluster.now() < app.created + STARTUP);
+    let entrance = async {
+        match OwnNames::collect(options, view).await.problem(app.spec.domain.as_str()) {
+            // One replica is enough to fail, because its ingress is healthy and so stays in the domain's records.
+            Some(problem) => (
+                (AppStepState::Failed, crate::funnel::sentence(&problem)),
+                (AppStepState::Blocked, "Is checked once every ingress accepts the domain.".to_owned()),
+            ),
+            None => {
+                let records = dns(cluster, &config, view, app, has_certificate).await;
+                (steps::ingresses(view, cluster.now() < app.created + STARTUP), records)
+            }
+        }
+    };
+    let ((ingress, mut dns), targets) = tokio::join!(entrance, targets::check(cluster, view, app));
     // A replica's addresses are unknown until its ingress has started.
     if ingress.0 == AppStepState::Waiting && dns.0 == AppStepState::Failed {
         dns = (AppStepState::Blocked, "Is checked once the ingresses have started.".into());

@@ -1,0 +1,117 @@
+//! Finds published names that a replica's configuration has since made one of the server's own.
+//!
+//! An ingress never forwards those names. Each replica has its own configuration, and public DNS leads visitors to all
+//! of them, so the responding replica's configuration is not enough.
+
+use crate::Options;
+use quorumscale_cluster::Cluster;
+use quorumscale_cluster::calls::Call;
+use quorumscale_config::{Config, LiveConfig, key};
+use quorumscale_state::{IngressHealth, ReplicaId, State as View};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// The server's own names on each replica that runs an ingress.
+pub struct OwnNames(BTreeMap<ReplicaId, Names>);
+
+/// Names, each with the configuration key that sets it.
+type Names = Vec<(String, String)>;
+
+#[derive(Deserialize, Serialize)]
+struct ListOwnNames {}
+
+impl Call for ListOwnNames {
+    const NAME: &str = "list-own-names";
+    type Response = Names;
+}
+
+impl OwnNames {
+    /// Queries the replicas. A replica that doesn't respond is assumed to have no conflict.
+    pub async fn collect(options: &Options, view: &View) -> Self {
+        let cluster = &options.cluster;
+        let runs_ingress = |id: &ReplicaId| {
+            !view.is_witness(*id)
+                && !matches!(view.ingress_health(*id), IngressHealth::Disabled | IngressHealth::ReplicaDown)
+        };
+        let replicas = Vec::from_iter(view.replicas().map(|replica| replica.id).filter(runs_ingress));
+        let calls = Vec::from_iter(replicas.into_iter().map(|id| async move {
+            if id == cluster.id() {
+                return (id, names(&options.settings.config(view)));
+            }
+            (id, cluster.call(id, &ListOwnNames {}).await.unwrap_or_default())
+        }));
+        Self(futures::future::join_all(calls).await.into_iter().collect())
+    }
+
+    /// Describes the replicas that don't forward a name, and the fix.
+    pub fn problem(&self, name: &str) -> Option<String> {
+        let mut by_setting = BTreeMap::<&str, Vec<String>>::new();
+        for (id, names) in &self.0 {
+            if let Some(setting) = setting_of(names, name) {
+                by_setting.entry(setting).or_default().push(format!("replica {id}"));
+            }
+        }
+        let describe = |(setting, replicas): (&str, Vec<String>)| {
+            format!("on {}, {}", replicas.join(" and "), explain(name, setting))
+        };
+        (!by_setting.is_empty()).then(|| Vec::from_iter(by_setting.into_iter().map(describe)).join("; "))
+    }
+
+    /// Returns true if a name is the server's own on every replica, so that no visitor gets through.
+    pub fn is_everywhere(&self, name: &str) -> bool {
+        !self.0.is_empty() && self.0.values().all(|names| setting_of(names, name).is_some())
+    }
+}
+
+/// Responds to the other replicas' requests for this one's names.
+pub fn serve(cluster: &Cluster, config: LiveConfig) {
+    cluster.serve_call(move |_: ListOwnNames| Some(names(&config.borrow())));
+}
+
+/// Returns the reason that this replica doesn't forward a name, and the fix.
+pub fn local_problem(config: &Config, name: &str) -> Option<String> {
+    setting_of(&names(config), name).map(|setting| explain(name, setting))
+}
+
+fn names(config: &Config) -> Names {
+    config.own_names().into_iter().map(|(name, setting)| (name, setting.to_owned())).collect()
+}
+
+fn setting_of<'a>(names: &'a Names, name: &str) -> Option<&'a str> {
+    names.iter().find(|(own, _)| own.eq_ignore_ascii_case(name)).map(|(_, setting)| setting.as_str())
+}
+
+fn explain(name: &str, setting: &str) -> String {
+    let fix = if setting == key::SERVER_URL.name() {
+        format!("change {setting}")
+    } else {
+        format!("remove it from {setting} and restart the replica")
+    };
+    format!("{name} is one of the server's own names, so visitors cannot reach it: {fix}, or publish another name")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn replicas(files: &[&str]) -> OwnNames {
+        OwnNames((1..).map(ReplicaId).zip(files.iter().map(|file| names(&Config::of_text(file)))).collect())
+    }
+
+    #[test]
+    fn problem_names_the_replicas_and_the_setting() {
+        let (name, trusted) = ("wiki.example.org", "trusted_hosts: [Wiki.example.org]");
+        assert_eq!(replicas(&["", "trusted_hosts: [other.example.org]"]).problem(name), None);
+        assert!(!replicas(&[]).is_everywhere(name));
+        for (files, start, fix, is_everywhere) in [
+            (["", trusted], "on replica 2, wiki.example.org", "remove it from trusted_hosts", false),
+            ([trusted, trusted], "on replica 1 and replica 2, ", "remove it from trusted_hosts", true),
+            (["server_url: https://wiki.example.org", ""], "on replica 1, ", "change server_url", false),
+        ] {
+            let own = replicas(&files);
+            let problem = own.problem(name).unwrap();
+            assert!(problem.starts_with(start) && problem.contains(fix), "{problem}");
+            assert_eq!(own.is_everywhere(name), is_everywhere, "{problem}");
+        }
+    }
+}
