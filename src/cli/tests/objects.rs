@@ -211,6 +211,35 @@ fn taking_a_users_rights_names_the_suspended_credentials() {
     }
 }
 
+#[test]
+fn users_adopt_confirms_a_credentials_nodes_and_keeps_a_single_node() {
+    let orphans = r#"{"orphans":[
+        {"id":"auth-key:7","name":"ci","nodes":{"3":"web"},"reason":"an admin left","worksUntil":"2030-01-01T00:00:00Z"},
+        {"id":"node:4","name":"db","nodes":{},"reason":"its key is used up","worksUntil":"2030-01-02T00:00:00Z"}]}"#;
+    let server = |adopted: &'static str| {
+        Fake::new(move |received| match received.line.as_str() {
+            "GET /api/v1/orphans" => (200, orphans.into()),
+            _ => (200, adopted.into()),
+        })
+    };
+    let fake = server(r#"{"secret":null}"#);
+    let listed = call("users orphans").at(&fake);
+    let row: Vec<_> = listed.out.lines().nth(2).unwrap().split('|').map(str::trim).collect();
+    assert_eq!(row, ["node:4", "db", "its key is used up", "works until 2030-01-02 00:00:00"]);
+    assert_eq!(listed.err, "To keep one, run \"headscale users adopt ID\". Delete the others.\n");
+    assert_eq!(call("users adopt node:4").at(&fake), prints("Node adopted\n"));
+
+    let fake = server(r#"{"secret":"new-secret"}"#);
+    let question = "It has given access to these nodes during its notice. Delete any that you don't recognize.\n  \
+                    web (ID 3)\nAdopt it, and keep these nodes beyond its deadline? [y/n] ";
+    let declined = call("users adopt auth-key:7").with_input("n\n").at(&fake);
+    assert!(declined.code == 1 && declined.err.starts_with(question), "{declined:?}");
+    assert_eq!(fake.lines(), ["GET /api/v1/orphans"]);
+    let err = format!("{question}This secret is shown only once. Give it to the programs that used the former one.\n");
+    let output = call("users adopt auth-key:7").with_input("y\n").at(&fake);
+    assert_eq!(output, Output { code: 0, out: "new-secret\n".into(), err });
+}
+
 const KEYS: &str = r#"{"preAuthKeys":[
  {"aclTags":[],"createdAt":"2026-11-24T07:48:58Z","ephemeral":false,"expiration":"2026-11-25T07:48:58Z","id":"1","key":"hskey-auth-286c69e91969-***","reusable":true,"used":false,"user":{"name":"alice","id":"1"}},
  {"aclTags":["tag:db","tag:web"],"createdAt":"2026-11-24T07:48:59Z","ephemeral":false,"expiration":"2026-11-24T08:48:59Z","id":"6","key":"hskey-auth-2fd29a0b6c59-***","reusable":false,"used":false,"user":null},

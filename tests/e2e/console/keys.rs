@@ -219,3 +219,38 @@ async fn lists_are_sorted_and_mark_suspended_keys() {
         capture(&browser, &format!("sorted-{}", page.replace('/', "-"))).await;
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn adopts_a_key_with_its_machines_and_a_single_machine() {
+    let cluster = Cluster::start(1).await;
+    cluster.create_user(1, "bob");
+    cluster.cli(1, "users set-role --name bob admin");
+    let reusable = cluster.cli(1, "preauthkeys create --tags tag:web --reusable");
+    let single_use = cluster.cli(1, "preauthkeys create --tags tag:db");
+    cluster.cli(1, "users disable --name bob --force");
+    join(&cluster, &Machine::new("web"), &reusable).await;
+    join(&cluster, &Machine::new("db"), &single_use).await;
+    let deadlines = cluster.nodes(1);
+    let is_kept = |index: usize| cluster.nodes(1)[index]["expiry"] != deadlines[index]["expiry"];
+
+    let browser = signed_in(&cluster, 1, "admin").await;
+    open_page(&browser, "#/keys").await;
+    browser.shows("node:2", PAGE_TIMEOUT).await;
+    capture(&browser, "orphans").await;
+    browser.press("Adopt").await;
+    browser.shows("These machines got access through it", PAGE_TIMEOUT).await;
+    browser.shows("web (ID 1)", PAGE_TIMEOUT).await;
+    capture(&browser, "adopt-key").await;
+    create(&browser).await;
+    browser.hides("auth-key:1", PAGE_TIMEOUT).await;
+    assert_eq!([is_kept(0), is_kept(1)], [true, false]);
+
+    browser.press("Adopt").await;
+    browser.shows("Adopt db?", PAGE_TIMEOUT).await;
+    browser.shows("Check that you recognize this machine. It gets its normal key expiry back.", PAGE_TIMEOUT).await;
+    capture(&browser, "adopt-machine").await;
+    browser.click("dialog button.main").await;
+    browser.shows("Adopted db.", PAGE_TIMEOUT).await;
+    browser.hides("Credentials to adopt", PAGE_TIMEOUT).await;
+    assert!(is_kept(1));
+}
