@@ -3,10 +3,10 @@
 use quorumscale_cluster::{Cluster, Concern};
 use quorumscale_state::State;
 use quorumscale_state::people::assets::AssetId;
-use quorumscale_state::people::{directory, local_user, suspension};
+use quorumscale_state::people::{directory, local_user, notice_expiry, suspension};
 use std::time::Duration;
 
-/// Listing the credentials scans all of them.
+/// Listing the credentials and nodes scans all of them.
 const INTERVAL: Duration = Duration::from_secs(3);
 
 /// Runs until the future is dropped.
@@ -56,6 +56,8 @@ fn problem(view: &State) -> Option<String> {
         return Some(suspended.join("; "));
     }
     suspension::handover_end(view)?;
-    let end = suspension::orphans(view).iter().filter_map(|orphan| orphan.works_until).min()?;
-    Some(format!("some credentials stop working at {end} unless you adopt them: see \"quorumscale users orphans\""))
+    let end = notice_expiry::awaiting_adoption(view).iter().filter_map(|orphan| orphan.works_until).min()?;
+    Some(format!(
+        "some credentials or nodes stop working at {end} unless you adopt them: see \"quorumscale users orphans\""
+    ))
 }

@@ -6,7 +6,7 @@ use quorumscale_cluster::Cluster;
 use quorumscale_state::AlertKind::{self, *};
 use quorumscale_state::Unapproved::Pending;
 use quorumscale_state::people::access::{self, RequestStatus};
-use quorumscale_state::people::suspension;
+use quorumscale_state::people::notice_expiry;
 use quorumscale_state::{Alert, AlertData, Command, ConditionGroup, HostHealth, MAX_CONDITIONS, NodeId, State, Time};
 use quorumscale_util::live::Live;
 use std::collections::{BTreeMap, BTreeSet};
@@ -119,7 +119,7 @@ fn find(view: &State, kind: AlertKind, now: Time) -> Box<dyn Iterator<Item = Con
                 (it.id.to_string(), Alert::data(&[("user", &user.name), ("group", &it.group), ("reason", &it.reason)]))
             }))
         }
-        CredentialSuspended => Box::new(suspension::orphans(view).into_iter().map(|orphan| {
+        CredentialSuspended => Box::new(notice_expiry::awaiting_adoption(view).into_iter().map(|orphan| {
             let id = orphan.asset.id.to_string();
             let time = orphan.works_until.map_or("now".into(), |time| time.to_string());
             (format!("{id} {time}"), Alert::data(&[("credential", &id), ("reason", &orphan.reason), ("from", &time)]))

@@ -43,6 +43,12 @@ fn describe_alert(alert: &Alert, quote: fn(&str) -> String) -> String {
                 field("expiration")
             )
         }
+        CredentialSuspended if alert.data.get("credential").is_some_and(|id| id.starts_with("node:")) => format!(
+            "The key of {} expires at {} unless an admin adopts the node, because {}",
+            field("credential"),
+            field("from"),
+            field("reason")
+        ),
         CredentialSuspended => format!(
             "Credential {} is suspended from {} until an admin adopts it, because {}",
             field("credential"),

@@ -1,7 +1,7 @@
 //! Alerts about the cluster's health and the approvals inbox.
 
 use super::{TIMEOUT, start, subscribe};
-use crate::support::{Tailscaled, eventually};
+use crate::support::{Machine, Tailscaled, eventually};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn outage_is_reported_by_a_survivor() {
@@ -75,4 +75,24 @@ async fn expiring_certificate_is_reported() {
     cluster.file("key", &quorumscale_util::tls::generate_key().unwrap().serialize_pem());
     let status = || String::from_utf8_lossy(&cluster.run(1, &["cluster", "status"]).stdout).into_owned();
     eventually("the status has the cause", TIMEOUT, || status().contains("failed to load the new certificate")).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn node_that_needs_its_own_adoption_is_reported() {
+    let cluster = start(1).await;
+    let receiver = subscribe(&cluster, "-e credentialSuspended").await;
+    cluster.create_user(1, "leaver");
+    cluster.cli(1, "users set-role --name leaver admin");
+    let key = cluster.cli(1, "preauthkeys create --tags tag:db");
+    cluster.cli(1, "users disable --name leaver --force");
+    // This uses up the key, so no credential is left to adopt.
+    let id = format!("node:{}", crate::policy::join(&cluster, &Machine::new("db"), &key).await);
+    let message = format!("The key of {id} expires at ");
+    let is_reported = || {
+        receiver.events("credentialSuspended").iter().any(|event| {
+            event["data"]["credential"] == id.as_str()
+                && event["message"].as_str().is_some_and(|text| text.starts_with(&message))
+        })
+    };
+    eventually("the node is reported", TIMEOUT, is_reported).await;
 }

@@ -75,8 +75,7 @@ pub struct Adopted {
 }
 
 async fn list(ReadState(view): ReadState) -> Json<Orphans> {
-    let mut orphans = suspension::orphans(&view);
-    orphans.extend(notice_expiry::orphaned_nodes(&view, &orphans));
+    let orphans = notice_expiry::awaiting_adoption(&view);
     // This reads the nodes of every hosted tailnet, and the list is usually empty.
     let limited = LazyCell::new(|| LimitedNodes::of(&view));
     let render = |suspension::Orphan { asset, reason, works_until }| {

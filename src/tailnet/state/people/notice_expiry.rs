@@ -74,18 +74,19 @@ fn depends_on(node: &Node, row: &str) -> bool {
     node.notice_expiry.as_ref().is_some_and(|limit| limit.unconfirmed.iter().any(|grant| grant.contains(row)))
 }
 
-/// Returns the nodes that have to be adopted individually, because adopting all of `credentials` would not keep them.
-/// Their own credential may be used up, deleted or already adopted.
-pub fn orphaned_nodes(state: &State, credentials: &[Orphan]) -> Vec<Orphan> {
+/// Returns everything that an admin has to adopt: the credentials, and then the nodes that adopting all of those would
+/// not keep. Such a node's own credential may be used up, deleted or already adopted.
+pub fn awaiting_adoption(state: &State) -> Vec<Orphan> {
+    let credentials = suspension::orphans(state);
     let rows: BTreeSet<String> = credentials.iter().map(|it| it.asset.id.row()).collect();
-    limited(state)
-        .filter(|(_, limit)| limit.unconfirmed.iter().any(|grant| grant.is_disjoint(&rows)))
-        .map(|(node, _)| Orphan {
+    let nodes = limited(state).filter(|(_, limit)| limit.unconfirmed.iter().any(|grant| grant.is_disjoint(&rows))).map(
+        |(node, _)| Orphan {
             asset: Asset { id: AssetId::Node(node.id), name: node.given_name.clone() },
             reason: "it got access through a credential that needed adoption".into(),
             works_until: node.expiry,
-        })
-        .collect()
+        },
+    );
+    credentials.into_iter().chain(nodes).collect()
 }
 
 /// Restores the normal expiry of a node that an admin has checked. Returns false if the node is not limited.

@@ -247,8 +247,8 @@ fn adoption_of(credential: &str, nodes: &[NodeId]) -> Command {
 }
 
 fn orphaned_nodes(state: &State) -> Vec<String> {
-    let orphans = notice_expiry::orphaned_nodes(state, &suspension::orphans(state));
-    orphans.iter().map(|it| it.asset.id.to_string()).collect()
+    let orphans = notice_expiry::awaiting_adoption(state);
+    orphans.iter().map(|it| it.asset.id.to_string()).filter(|id| id.starts_with("node:")).collect()
 }
 
 #[test]
