@@ -278,11 +278,21 @@ async fn import(
     let content = export_file::read(opened, file, &encryption.key(context)?).map_err(|error| failed(&error))?;
     let export: TailnetExport = serde_json::from_slice(&content).map_err(|error| failed(&error))?;
     let state = export.content.open().map_err(|error| failed(&error))?;
-    if replace {
+    let body = json!({"export": export, "name": name, "domain": domain, "replace": replace});
+    if replace && !context.globals.force {
+        let mut dry_run = body.clone();
+        dry_run["dryRun"] = json!(true);
+        let preview: Result<ImportedTailnet, Error> =
+            client.send("previewing the import", V1::importTailnet, &dry_run).await;
+        let effects = match preview {
+            Ok(preview) => access_changes(&preview, ["will not be", "will overwrite"]),
+            // A replica that is not upgraded yet has no dry run, and the import itself reports any other refusal.
+            Err(error) => format!("\nThe access that would be lost is unknown: {error}"),
+        };
+        effects.lines().skip(1).for_each(|line| context.eprintln(line));
         let (name, time) = (state.tailnet_name(), state.clock());
         context.require_confirmation(&format!("Discard all changes to the tailnet {name} since {time}?"))?;
     }
-    let body = json!({"export": export, "name": name, "domain": domain, "replace": replace});
     let mut imported: ImportedTailnet = client.send("importing the tailnet", V1::importTailnet, &body).await?;
     imported.left_out.extend(export.left_out);
     let tailnet = &imported.tailnet;
@@ -297,22 +307,29 @@ async fn import(
         context.invocation(),
         tailnet.name
     );
-    let mut text = if replace { text + &review } else { text };
-    for (heading, lines) in [
-        ("\nThe access of these users changed after the export, and was not rolled back:", &imported.held_back),
-        ("\nThe import overwrote these users and credentials on this cluster:", &imported.overwritten),
-    ] {
-        if !lines.is_empty() {
-            text.push_str(heading);
-            text.extend(lines.iter().map(|line| format!("\n  {}", sanitize(line))));
-        }
-    }
+    let text = if replace { text + &review } else { text };
+    let text = text + &access_changes(&imported, ["was not", "overwrote"]);
     let advice = format!(
         "This cluster's values apply. To change them, run \"{0} --tailnet {1} settings set\" or \"{0} tailnets quota {1}\".",
         context.invocation(),
         tailnet.name
     );
     context.show(text + &left_out(&imported.left_out, &advice), &imported)
+}
+
+/// Lists the access that an import takes away, on lines that follow other text. The verbs set the tense.
+fn access_changes(imported: &ImportedTailnet, [was_not, overwrote]: [&str; 2]) -> String {
+    let mut text = String::new();
+    for (heading, lines) in [
+        (format!("The access of these users changed after the export, and {was_not} rolled back"), &imported.held_back),
+        (format!("The import {overwrote} these users and credentials on this cluster"), &imported.overwritten),
+    ] {
+        if !lines.is_empty() {
+            text.extend(["\n", heading.as_str(), ":"]);
+            text.extend(lines.iter().map(|line| format!("\n  {}", sanitize(line))));
+        }
+    }
+    text
 }
 
 fn left_out(parts: &[String], advice: &str) -> String {

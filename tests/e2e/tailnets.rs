@@ -200,6 +200,9 @@ async fn tailnets_survive_restores() {
     cluster.cli(1, "--tailnet prod users create mistake");
     cluster.cli(1, "--tailnet lab users create kept");
     let late = Three::client(&cluster, 1, "late", &cluster.cli(1, "--tailnet prod preauthkeys create -u alice")).await;
+    let preview = "will overwrite these users and credentials on this cluster:\n  mistake: removed";
+    cluster.refuses(1, &format!("tailnets import {export} --replace {key}"), preview);
+    assert!(cluster.cli(1, "--tailnet prod users list").contains("mistake"), "no one has confirmed the import");
     // The second time, the export has none of the current sessions.
     for _ in 0..2 {
         cluster.cli(1, &format!("tailnets import {export} --replace --force {key}"));

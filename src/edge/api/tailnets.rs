@@ -168,6 +168,9 @@ struct ImportTailnet {
     /// Whether the export may replace the data of the same tailnet on this cluster.
     #[serde(default)]
     replace: bool,
+    /// Returns the result without changing anything.
+    #[serde(default, rename = "dryRun")]
+    dry_run: bool,
 }
 
 impl From<Quotas> for TailnetQuotas {
@@ -317,13 +320,14 @@ async fn export(
 async fn import(
     State(options): State<Arc<Options>>,
     ctx: WriteContext,
-    Body(ImportTailnet { export, name, domain, replace }): Body<ImportTailnet, MAX_IMPORT>,
+    Body(ImportTailnet { export, name, domain, replace, dry_run }): Body<ImportTailnet, MAX_IMPORT>,
 ) -> Result<Json<ImportedTailnet>, OperationError> {
     let mut key = Sensitive::new([0; 32]);
     hex::decode_to_slice(&export.key, &mut *key).map_err(|_| {
         OperationError::conflict("the export's key is not 64 hexadecimal digits: export the tailnet again")
     })?;
-    let tailnets::Imported { id, left_out, held_back, overwritten } =
-        tailnets::import(&options, ctx, export.content, &key, (name, domain), replace).await?;
-    Ok(Json(ImportedTailnet { tailnet: summary(&options, id)?.0, left_out, held_back, overwritten }))
+    let tailnets::Imported { id, root, left_out, held_back, overwritten } =
+        tailnets::import(&options, ctx, export.content, &key, (name, domain), replace, dry_run).await?;
+    let tailnet = TailnetSummary::of(&root, find(&root, &id.to_string())?);
+    Ok(Json(ImportedTailnet { tailnet, left_out, held_back, overwritten }))
 }

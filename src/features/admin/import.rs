@@ -110,7 +110,7 @@ fn seal(cluster: &Cluster, request: &ImportRequest) -> Result<String, OperationE
 }
 
 /// Returns the state that the import would produce, without changing the cluster.
-fn dry_run_result(view: &View, command: &Command) -> Result<View, OperationError> {
+pub(crate) fn dry_run_result(view: &View, command: &Command) -> Result<View, OperationError> {
     let mut after = view.clone();
     let proposal = Proposal::after(view, Time::cluster_now(), command.clone());
     let outcome = after.apply(view.index() + 1, &proposal).outcome;

@@ -3,6 +3,7 @@
 use crate::audit::{AdminActions, admin_action};
 use crate::auth::CLIENT_PREFIX;
 use crate::error::{ErrorKind, OperationError, Reason, unexpected};
+use crate::import::dry_run_result;
 use crate::{Options, revoked_everywhere};
 use quorumscale_cluster::WriteContext;
 #[allow(clippy::disallowed_types, reason = "serves cluster operators")]
@@ -18,6 +19,7 @@ use quorumscale_state::{Command, Done, State as View, TailnetId};
 use quorumscale_util::sensitive::Sensitive;
 use quorumscale_util::work::Usage;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 static TRANSFERS: Workers = Workers::new("exports and imports", 1, 16);
 
@@ -119,6 +121,8 @@ pub fn default_quotas(options: &Options) -> Quotas {
 /// The result of an import.
 pub struct Imported {
     pub id: TailnetId,
+    /// The cluster's state after the import.
+    pub root: Arc<View>,
     /// The parts of the export that only this cluster's operators decide.
     pub left_out: Vec<String>,
     /// The users whose access was not rolled back.
@@ -127,7 +131,7 @@ pub struct Imported {
     pub overwritten: Vec<String>,
 }
 
-/// Imports a tailnet on this cluster's terms.
+/// Imports a tailnet on this cluster's terms. A dry run applies the import to a copy of the state.
 pub async fn import(
     options: &Options,
     ctx: WriteContext,
@@ -135,6 +139,7 @@ pub async fn import(
     key: &[u8; 32],
     (name, domain): (Option<String>, Option<String>),
     replace: bool,
+    dry_run: bool,
 ) -> Result<Imported, OperationError> {
     const ACTION: &str = "importing the tailnet";
     let (root, terms) = (
@@ -152,13 +157,18 @@ pub async fn import(
         .await?
         .map_err(|reason: quorumscale_state::tailnets::ExportError| OperationError::conflict(ACTION).because(reason))?;
     let edit = TailnetEdit::Import { content, sealed_key: seal(options, key)?, name, replace };
-    let replaced = options.cluster.view().hosted(exported.tailnet_id()).cloned();
-    let id = write(options, ctx, ACTION, edit).await?.0;
-    let view = options.cluster.view();
-    let imported = view.hosted(id);
+    let (id, before) = (exported.tailnet_id(), options.cluster.view());
+    let replaced = before.hosted(id).cloned();
+    let root = if dry_run {
+        TRANSFERS.run(move || dry_run_result(&before, &Command::Tailnet(edit)).map(Arc::new)).await??
+    } else {
+        write(options, ctx, ACTION, edit).await?;
+        options.cluster.view()
+    };
+    let imported = root.hosted(id);
     let held_back = imported.map(|it| revocations::held_back(&exported, it)).unwrap_or_default();
     let overwritten = replaced.zip(imported).map(|(old, new)| revocations::overwritten(&old, new)).unwrap_or_default();
-    Ok(Imported { id, left_out, held_back, overwritten })
+    Ok(Imported { id, root, left_out, held_back, overwritten })
 }
 
 fn seal(options: &Options, key: &[u8; 32]) -> Result<String, OperationError> {

@@ -1008,6 +1008,7 @@ export interface components {
     };
     ImportTailnetRequestBody: {
       domain?: string | null;
+      dryRun?: boolean | null;
       export: {
         content: string;
         key: string;

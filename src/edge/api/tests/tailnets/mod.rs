@@ -318,7 +318,12 @@ async fn export_restores_or_moves_a_tailnet() {
     assert!(refusal.contains("--replace"), "{refusal}");
     host.root.ok("PATCH", "/tailnets/acme", json!({"isSuspended": true})).await;
     acme.world.ok("PATCH", "/settings", json!({"values": {"smtp.password": "another"}})).await;
+    let dry_run = json!({"export": export, "replace": true, "dryRun": true});
+    let preview = host.root.ok("POST", "/import/tailnet", dry_run).await;
+    assert_eq!(preview["overwritten"][0], "bob: removed, because the export does not have this user");
+    assert!(acme.world.cluster.view().user(bob).is_some(), "a dry run should change nothing");
     let restored = host.root.ok("POST", "/import/tailnet", json!({"export": export, "replace": true})).await;
+    assert_eq!((&preview["overwritten"], &preview["heldBack"]), (&restored["overwritten"], &restored["heldBack"]));
     assert_eq!(restored["isSuspended"], true, "an import should not undo an operator's decisions");
     assert_eq!(acme.world.options.settings.value(&acme.world.cluster.view(), "smtp.password").unwrap(), "another");
     assert_eq!(acme.world.cluster.view().users().map(|user| user.id).collect::<Vec<_>>(), [alice]);
