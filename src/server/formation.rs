@@ -7,6 +7,8 @@ use axum::http::{StatusCode, header};
 use quorumscale_api::types::Problem;
 use quorumscale_cluster::Cluster;
 use quorumscale_config::Config;
+use quorumscale_diagnostics::allocator;
+use quorumscale_util::boxed;
 use quorumscale_util::supervisor::spawn_until;
 use std::os::unix::process::CommandExt;
 use tokio::sync::watch;
@@ -15,6 +17,17 @@ use tokio_util::sync::CancellationToken;
 /// Starts the cluster layer, and meanwhile reports on the admin socket and /readyz why the server is waiting. Returns
 /// `None` if `shutdown` completes during that wait.
 pub(super) async fn start(
+    config: &Config,
+    sockets: &Sockets,
+    shutdown: impl Future<Output = ()>,
+) -> Result<Option<Cluster>, StartError> {
+    let cluster = start_or_stop(config, sockets, shutdown).await?;
+    // The allocators would keep the buffers that read the store for seconds, while the rest of the server starts.
+    let _ = boxed::spawn_blocking(allocator::give_back).await;
+    Ok(cluster)
+}
+
+async fn start_or_stop(
     config: &Config,
     sockets: &Sockets,
     shutdown: impl Future<Output = ()>,
