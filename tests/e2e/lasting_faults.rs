@@ -74,6 +74,40 @@ async fn client_of_a_dead_host_is_named_and_dials_another() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs root for network namespaces"]
+async fn client_behind_a_port_forward_reports_its_health() {
+    const ROUTER: u64 = 30;
+    const OUTSIDE: u64 = 40;
+    let mut deployment = Deployment::start(Access::DnsName).await;
+    let (lan, replica) = (&mut deployment.lan, address_of(host_of(1)));
+    lan.add_host(ROUTER);
+    lan.add_host(OUTSIDE);
+    // The router silently drops packets for the private addresses in the dial plan.
+    let router = format!(
+        "ip address add 203.0.113.1/24 dev eth0; echo 1 >/proc/sys/net/ipv4/ip_forward
+         for interface in all eth0; do echo 0 >/proc/sys/net/ipv4/conf/$interface/send_redirects; done
+         iptables -w -t nat -A PREROUTING -d 203.0.113.1 -p tcp --dport 443 -j DNAT --to {replica}
+         iptables -w -A FORWARD -m conntrack ! --ctstate DNAT -j DROP"
+    );
+    lan.shell(ROUTER, &router);
+    lan.shell(host_of(1), &format!("ip route add 203.0.113.0/24 via {}", address_of(ROUTER)));
+    lan.shell(OUTSIDE, "ip address flush dev eth0; ip address add 203.0.113.2/24 dev eth0");
+    lan.shell(OUTSIDE, "ip route add default via 203.0.113.1");
+    let hosts = lan.dir().join("public-hosts");
+    std::fs::write(&hosts, format!("203.0.113.1 {NAME}\n")).unwrap();
+
+    let mut command = deployment.command(OUTSIDE);
+    command.args(["sh", "-ec", r#"mount --bind "$0" /etc/hosts; exec "$@""#]).arg(hosts);
+    let client = Tailscaled::start_through(command).await;
+    client.join(URL, "laptop", &deployment.key, &[]);
+    assert_eq!(deployment.replica_of(1).await, 1);
+    for attempt in 1..=4 {
+        let node: serde_json::Value = serde_json::from_str(&deployment.lan.cli(1, "nodes get -i 1 -o json")).unwrap();
+        assert!(node["health"]["warnings"].is_array(), "attempt {attempt}: {node:#}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root for network namespaces"]
 async fn next_holder_resets_idle_connections() {
     let mut deployment = Deployment::start(Access::VirtualIp).await;
     let client = deployment.join(20).await;
