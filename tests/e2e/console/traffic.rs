@@ -3,11 +3,13 @@
 use super::{PAGE_TIMEOUT, open_page, signed_in};
 use crate::support::{Chromium, Cluster};
 
-/// Returns a policy of about 100 kB, in which `group:dev` can reach this port.
+/// Returns a policy of about 130 kB, in which `group:dev` can reach this port. Most of it is hosts and indentation.
 fn policy(port: u16) -> String {
     let grant = |source: &str, port: u16| format!(r#"{{"src": ["{source}"], "dst": ["10.0.0.1"], "ip": ["{port}"]}},"#);
-    let mut lines = vec![r#"{"groups": {"group:dev": ["alice@"]}, "grants": ["#.to_owned()];
-    lines.extend((1..=400).flat_map(|port| [format!("// {}", "x".repeat(200)), grant("bob@", port)]));
+    let mut lines = vec![r#"{"groups": {"group:dev": ["alice@"]}, "hosts": {"#.to_owned()];
+    lines.extend((1..=400).map(|n| format!(r#""host{n}": "10.0.0.2", // {}"#, "x".repeat(150))));
+    lines.push(r#"}, "grants": ["#.to_owned());
+    lines.extend((1..=400).map(|port| format!("{:100}{}", "", grant("bob@", port))));
     lines.extend([grant("group:dev", port), "]}".to_owned()]);
     lines.join("\n")
 }
@@ -34,17 +36,22 @@ async fn person_and_group_pages_download_the_policy_once() {
         open_page(&browser, page).await;
         browser.shows("Show access history", PAGE_TIMEOUT).await;
         let bytes = policy_bytes(&browser).await;
-        assert!((size..size * 3 / 2).contains(&bytes), "{page} loaded {bytes} bytes for a policy of {size}");
+        assert!((1..size / 3).contains(&bytes), "{page} loaded {bytes} bytes for a policy of {size}");
 
         cluster.create_user(1, &format!("unrelated{port}"));
         let checks = "performance.getEntriesByType('resource').filter(({name}) => name.endsWith('/api/v1/policy'))";
         browser.until(&format!("{checks}.length >= 2"), PAGE_TIMEOUT).await;
+        let bytes = policy_bytes(&browser).await;
+        assert!(bytes < size / 10, "{page} loaded {bytes} bytes for two reloads");
+
         browser.press("Show access history").await;
         browser.shows(&format!("Lost group:dev → 10.0.0.1 ({})", port - 1), PAGE_TIMEOUT).await;
         let bytes = policy_bytes(&browser).await;
-        assert!(bytes < size / 2, "{page} loaded {bytes} bytes for two reloads and the history");
+        assert!((size..size * 3 / 2).contains(&bytes), "{page} loaded {bytes} bytes for the history");
 
         cluster.set_policy(1, &policy(port + 1));
         browser.shows(&format!("Gained group:dev → 10.0.0.1 ({})", port + 1), PAGE_TIMEOUT).await;
+        let bytes = policy_bytes(&browser).await;
+        assert!(bytes < size / 2, "{page} loaded {bytes} bytes for a new version");
     }
 }

@@ -10,8 +10,10 @@ use crate::Options;
 use crate::rest::body::Body;
 use crate::rest::json::Json;
 use crate::rest::operation::Operation;
+use crate::rest::query::Query;
 use crate::rest::request::ReadState;
 use crate::route::operation;
+use crate::v2::hujson;
 use axum::extract::State;
 use quorumscale_admin::auth::Permission;
 use quorumscale_admin::error::OperationError;
@@ -19,11 +21,15 @@ use quorumscale_admin::error::Reason;
 use quorumscale_admin::policy::validation::{diagnose, refused};
 use quorumscale_admin::{formats, policy};
 use quorumscale_cluster::WriteContext;
+use quorumscale_limits::workers::Workers;
 use quorumscale_policy::{Diagnosis, Diagnostic, PolicyError};
 use quorumscale_state::State as View;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
+
+/// Excerpts have their own queue, so that opening a page doesn't wait for a long comparison.
+static EXCERPTS: Workers = Workers::new("policy requests", 1, 32);
 
 /// Returns the operations on the policy.
 pub fn operations() -> Vec<Operation> {
@@ -41,6 +47,9 @@ pub fn operations() -> Vec<Operation> {
 #[derive(JsonSchema, Serialize)]
 #[serde(rename_all = "camelCase")]
 struct PolicyAnswer {
+    /// The size of the whole policy. Absent unless the request has `sections`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    bytes: Option<usize>,
     policy: String,
     updated_at: String,
     /// After a change, the parts of the policy that have no effect or are probably mistakes. Absent if there are none.
@@ -61,7 +70,7 @@ impl PolicyAnswer {
             // Clients match on Headscale's message, so keep it. Headscale itself returns it with status 500.
             OperationError::not_found("loading ACL from database").because("acl policy not found")
         })?;
-        Ok(Json(Self { policy: policy.text.clone(), updated_at: policy.updated.to_string(), warnings }))
+        Ok(Json(Self { bytes: None, policy: policy.text.clone(), updated_at: policy.updated.to_string(), warnings }))
     }
 }
 
@@ -75,9 +84,29 @@ struct PolicyBody {
     policy: Option<String>,
 }
 
+#[derive(Default, Deserialize, JsonSchema)]
+#[serde(default)]
+struct Selection {
+    /// Returns only these comma-separated sections, such as `groups,grants`, with their comments but without indentation.
+    sections: String,
+}
+
 /// Returns the active policy, even if it was loaded from a file.
-async fn show(ReadState(view): ReadState) -> Result<Json<PolicyAnswer>, OperationError> {
-    PolicyAnswer::of(&view, Vec::new())
+async fn show(
+    ReadState(view): ReadState,
+    Query(Selection { sections }): Query<Selection>,
+) -> Result<Json<PolicyAnswer>, OperationError> {
+    let Json(mut answer) = PolicyAnswer::of(&view, Vec::new())?;
+    if !sections.is_empty() {
+        let text = answer.policy;
+        answer.bytes = Some(text.len());
+        let cut = move || {
+            let names: Vec<&str> = sections.split(',').collect();
+            hujson::excerpt(&text, &names).unwrap_or(text)
+        };
+        answer.policy = EXCERPTS.run(cut).await?;
+    }
+    Ok(Json(answer))
 }
 
 async fn set(

@@ -23,6 +23,15 @@ async fn policy_round_trips_with_comments() {
 }
 
 #[tokio::test]
+async fn sections_select_a_part_of_the_policy() {
+    let world = World::new();
+    set(&world, VALID_POLICY).await;
+    let part = world.ok("GET", "/policy?sections=groups,tagOwners", Value::Null).await;
+    assert_eq!(part["policy"], "// Access rules\n{\"tagOwners\":{\"tag:web\":[],},}");
+    assert_eq!(part["bytes"], VALID_POLICY.len());
+}
+
+#[tokio::test]
 async fn invalid_policy_is_rejected() {
     let world = World::new();
     let bad = json!({"policy": r#"{"acl": []}"#});

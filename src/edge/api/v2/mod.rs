@@ -17,7 +17,7 @@ mod devices;
 mod dns;
 mod federated;
 pub mod guard;
-mod hujson;
+pub mod hujson;
 mod key;
 pub mod key_request;
 mod keys;

@@ -1505,6 +1505,7 @@ export interface components {
       replica: number;
     };
     PolicyAnswer: {
+      bytes?: number;
       policy: string;
       updatedAt: string;
       warnings?: components["schemas"]["PolicyDiagnostic"][];

@@ -1,12 +1,14 @@
-//! Rewrites HuJSON as strict JSON, and in the canonical format of Tailscale's tools.
+//! Rewrites HuJSON as strict JSON, as an excerpt, and in the canonical format of Tailscale's tools.
 
 mod canonical;
+mod excerpt;
 mod gap;
 mod syntax;
 #[cfg(test)]
 mod tests;
 
 pub use canonical::canonical;
+pub use excerpt::excerpt;
 use jsonc_parser::Scanner;
 use jsonc_parser::tokens::Token;
 

@@ -22,6 +22,25 @@ fn canonical_format_matches_hujsonfmt() {
 }
 
 #[test]
+fn excerpt_keeps_the_comments_of_its_sections() {
+    for (text, expected) in [
+        (
+            "{ \"x\": 1, \"A\": [ \"1 / 2\", { \"x\": 3 } ], \"\\u0062\": 4 }",
+            "{\"A\":[\"1 / 2\",{\"x\":3}],\"\\u0062\":4}",
+        ),
+        (
+            "{\n \"a\": [\n  // name\n  1,\n  // off: 2,\n ],\n // other\n \"x\": 1\n}",
+            "{\"a\":[\n  // name\n  1,\n  // off: 2,\n ]}",
+        ),
+        ("{\"a\": [1 // a\r2,\n]}", "{\"a\":[1 // a 2,\n]}"),
+        ("{\"x\": 1,}", "{}"),
+    ] {
+        assert_eq!(excerpt(text, &["a", "b"]).as_deref(), Some(expected), "{text}");
+    }
+    assert_eq!(excerpt("// nothing\n", &["a"]), None);
+}
+
+#[test]
 fn canonical_format_is_bounded() {
     let wide = format!("{{\n\"{}\": 1,\n{}}}", "x".repeat(100_000), "\"a\": 1,\n".repeat(1000));
     for text in [wide, "[".repeat(1000) + &"]".repeat(1000), "{\"a\" 1}".into(), "{} {}".into(), String::new()] {

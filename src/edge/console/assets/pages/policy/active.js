@@ -17,9 +17,12 @@ function unlessMissing(error) {
   throw error;
 }
 
-/** @param {"GET" | "HEAD"} method */
-async function read(method) {
-  const response = await exchange(method, "/policy", undefined, tailnetHeader()).catch(unlessMissing);
+/**
+ * @param {"GET" | "HEAD"} method
+ * @param {string} path
+ */
+async function read(method, path) {
+  const response = await exchange(method, path, undefined, tailnetHeader()).catch(unlessMissing);
   return { body: response?.data, version: response?.headers.get("X-Quorumscale-Revision") ?? "" };
 }
 
@@ -27,18 +30,21 @@ async function read(method) {
 export class PolicyCopy {
   /** Empty if no policy was saved, or if the replica doesn't report revisions. */
   version = "";
-  /** The text as the server stores it, which its diffs refer to. */
-  stored = "";
+  text = "";
+  /** The size of the whole policy, even if the copy has only some sections. */
+  size = 0;
 
-  get text() {
-    return normalize(this.stored);
+  /** @param {string[]} [sections] Limits the copy to these sections. Such a copy must not be saved. */
+  constructor(sections) {
+    this.path = sections ? `/policy?sections=${sections.join(",")}` : "/policy";
   }
 
   /** Updates the copy, and returns a short value that changes whenever the policy does. */
   async refresh() {
-    if (this.version && (await read("HEAD")).version === this.version) return this.version;
-    const { body, version } = await read("GET");
-    [this.version, this.stored] = [version, body?.policy ?? ""];
+    if (this.version && (await read("HEAD", "/policy")).version === this.version) return this.version;
+    const { body, version } = await read("GET", this.path);
+    [this.version, this.text] = [version, normalize(body?.policy ?? "")];
+    this.size = body?.bytes ?? this.text.length;
     return version || String(body?.updatedAt ?? "");
   }
 }

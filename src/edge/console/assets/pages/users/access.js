@@ -17,6 +17,9 @@ import { RULES, partsOf, ruleRows } from "../policy/tables.js";
  * @property {boolean} [isDisabled]
  */
 
+/** The sections of the policy that `accessOf` reads. */
+export const ACCESS_SECTIONS = ["groups", "grants", "acls", "ssh"];
+
 /** @param {string[]} sources */
 const listKey = (sources) => JSON.stringify([...new Set(sources)].sort());
 

@@ -12,8 +12,9 @@ import { PolicyCopy } from "../policy/active.js";
 import { STARTER_POLICY } from "../policy/draft.js";
 import { entries } from "../policy/entries.js";
 import { editGroup } from "../policy/entry-form.js";
+import { editablePolicy } from "../policy/save.js";
 import { GROUPS, tableTab } from "../policy/tables.js";
-import { accessSection } from "./access.js";
+import { ACCESS_SECTIONS, accessSection } from "./access.js";
 import { accessHistory } from "./history.js";
 import { assetLabel } from "./lifecycle.js";
 
@@ -43,7 +44,7 @@ export default async function groupsPage(app) {
  * @param {string} name
  */
 async function groupPage(app, name) {
-  const active = new PolicyCopy();
+  const active = new PolicyCopy(ACCESS_SECTIONS);
   const [page, history] = [h("div"), accessHistory(active)];
   const subject = { name, matches: (/** @type {string} */ other) => other === name };
   await follow(
@@ -61,9 +62,9 @@ async function groupPage(app, name) {
             back: BACK,
           }),
         );
-      const row = entries(policy, "groups").find(({ key }) => key === name);
+      const row = groupRow(policy, name);
       const edit =
-        row && app.canChangeNetwork && writeButton("Edit members", () => editGroup(policy, row), { icon: "edit" });
+        row && app.canChangeNetwork && writeButton("Edit members", () => editMembers(name), { icon: "edit" });
       show(
         page,
         pageHeader({
@@ -85,6 +86,20 @@ async function groupPage(app, name) {
     },
   )();
   return page;
+}
+
+/** @type {(policy: string, name: string) => import("../policy/types").Row | undefined} */
+const groupRow = (policy, name) => entries(policy, "groups").find(({ key }) => key === name);
+
+/**
+ * Opens the form with the whole policy, of which the page has only a part.
+ * @param {string} name
+ */
+async function editMembers(name) {
+  const policy = await editablePolicy();
+  const row = groupRow(policy, name);
+  if (!row) throw new Error(`Someone else deleted ${name} from the policy.`);
+  return editGroup(policy, row);
 }
 
 /**

@@ -18,6 +18,8 @@ const VERSIONS = 20;
 /** The history of a longer policy is read on request, because every version has to be parsed. */
 const SMALL_POLICY = 16000;
 
+const NONE = { version: "", stored: "" };
+
 /**
  * Returns a function that renders the changes. It keeps the results for the versions that it has read.
  * @param {import("../policy/active.js").PolicyCopy} active
@@ -29,16 +31,19 @@ export function accessHistory(active) {
   let [isRequested, latest] = [false, 0];
   /** @type {string | null} The version of the policy that the list is for. */
   let listed = null;
+  /** The whole text of the newest version that was read, so that a later one only needs a diff. */
+  let newest = NONE;
   /** @param {Subject} subject */
   const load = async (subject) => {
     const turn = (latest += 1);
-    let nearest = { version: active.version, stored: active.stored };
     listed = active.version || null;
     if (!list.querySelector("table")) show(list, h("p", { role: "status" }, "Reading the policy's history…"));
     const versions = (await get("/policy/history")).versions.slice(0, VERSIONS + 1);
+    let nearest = versions.some(({ version }) => version === newest.version) ? newest : NONE;
     for (const { version } of versions) {
       if (known.has(version)) continue;
       nearest = { version, stored: await versionText(version, nearest) };
+      if (Number(version) > Number(newest.version)) newest = nearest;
       known.set(version, factsOf(normalize(nearest.stored), subject));
     }
     if (turn === latest)
@@ -52,7 +57,7 @@ export function accessHistory(active) {
         show(list, h("p", { class: "problem" }, errorText(error)), button("Try again", start));
       });
     };
-    if (!isRequested && active.stored.length > SMALL_POLICY) show(list, button("Show access history", start));
+    if (!isRequested && active.size > SMALL_POLICY) show(list, button("Show access history", start));
     else if (listed !== active.version) start();
     return section({ title: "Access history", description: `From the last ${VERSIONS} versions of the policy.` }, list);
   };

@@ -19,7 +19,7 @@ import { definedNames } from "../policy/hujson.js";
 import { policyName, searchName } from "../policy/names.js";
 import { loadMeanings } from "../policy/namesakes.js";
 import { nameList } from "../policy/tables.js";
-import { accessSection, matchingSources } from "./access.js";
+import { ACCESS_SECTIONS, accessSection, matchingSources } from "./access.js";
 import { appsSection } from "./apps.js";
 import { edits, ownedBy, roleLabel, status } from "./columns.js";
 import { accessHistory } from "./history.js";
@@ -67,7 +67,7 @@ async function load(app, id, active, sources) {
  * @param {string} id
  */
 export async function personPage(app, id) {
-  const active = new PolicyCopy();
+  const active = new PolicyCopy(ACCESS_SECTIONS);
   const [page, history] = [h("div"), accessHistory(active)];
   const sources = { inputs: "", lists: null };
   const reload = follow(
