@@ -67,16 +67,16 @@ pub fn is_secret(field: &str) -> bool {
 impl Config {
     /// Returns true for the names of the control server and the relay, which are never forwarded to a node.
     pub fn is_own_name(&self, name: &str) -> bool {
-        self.own_names().iter().any(|(own, _)| own.eq_ignore_ascii_case(name))
+        self.own_names().any(|(own, _)| own.eq_ignore_ascii_case(name))
     }
 
-    /// Returns the names that [`Self::is_own_name`] matches, each with the key that sets it.
-    pub fn own_names(&self) -> Vec<(String, &'static str)> {
+    /// Returns the names that [`Self::is_own_name`] matches, each with the key that sets it. An ingress checks them for
+    /// every connection, so they are not copied.
+    pub fn own_names(&self) -> impl Iterator<Item = (&str, &'static str)> {
+        let relay = self.derp.server.iter().map(|relay| (relay.host_name.as_str(), key::DERP_SERVER_HOSTNAME.name()));
+        let trusted = self.items(key::TRUSTED_HOSTS).map(|name| (name, key::TRUSTED_HOSTS.name()));
         // This comes first, because the relay's name defaults to it.
-        let mut names = vec![(self.server_url.host().to_owned(), key::SERVER_URL.name())];
-        names.extend(self.derp.server.iter().map(|relay| (relay.host_name.clone(), key::DERP_SERVER_HOSTNAME.name())));
-        names.extend(self.get(key::TRUSTED_HOSTS).into_iter().map(|name| (name, key::TRUSTED_HOSTS.name())));
-        names
+        std::iter::once((self.server_url.host(), key::SERVER_URL.name())).chain(relay).chain(trusted)
     }
 
     /// Returns the provider through which nodes get their certificates.

@@ -78,6 +78,11 @@ impl Config {
     pub fn get<T: SettingValue>(&self, key: Key<T>) -> T {
         self.values.get(key.setting).and_then(T::of).unwrap_or_default()
     }
+
+    /// Borrows the items of a list that has no default.
+    pub(crate) fn items(&self, key: Key<Vec<String>>) -> impl Iterator<Item = &str> {
+        self.values.0.get(key.name()).and_then(Value::as_array).into_iter().flatten().filter_map(Value::as_str)
+    }
 }
 
 /// Compares the keys that have a fixed default. The others have several spellings, which `build` resolves.

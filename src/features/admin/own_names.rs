@@ -6,12 +6,13 @@
 use crate::Options;
 use quorumscale_cluster::Cluster;
 use quorumscale_cluster::calls::Call;
-use quorumscale_config::{Config, LiveConfig, key};
+use quorumscale_config::{Config, LiveConfig, ServerUrl, key};
 use quorumscale_state::{IngressHealth, ReplicaId, State as View};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 /// The server's own names on each replica that runs an ingress.
+#[derive(Default)]
 pub struct OwnNames(BTreeMap<ReplicaId, Names>);
 
 /// Names, each with the configuration key that sets it.
@@ -43,6 +44,12 @@ impl OwnNames {
         Self(futures::future::join_all(calls).await.into_iter().collect())
     }
 
+    /// Like [`Self::collect`], but only if one of this replica's names belongs to a node that runs a Funnel. Otherwise,
+    /// [`Self::is_everywhere`] is false for all such nodes, and a frequent request need not wait for other replicas.
+    pub async fn collect_for_nodes(options: &Options, view: &View) -> Self {
+        if has_funnel_name(options, view) { Self::collect(options, view).await } else { Self::default() }
+    }
+
     /// Describes the replicas that don't forward a name, and the fix.
     pub fn problem(&self, name: &str) -> Option<String> {
         let mut by_setting = BTreeMap::<&str, Vec<String>>::new();
@@ -70,11 +77,23 @@ pub fn serve(cluster: &Cluster, config: LiveConfig) {
 
 /// Returns the reason that this replica doesn't forward a name, and the fix.
 pub fn local_problem(config: &Config, name: &str) -> Option<String> {
-    setting_of(&names(config), name).map(|setting| explain(name, setting))
+    config.own_names().find(|(own, _)| own.eq_ignore_ascii_case(name)).map(|(_, setting)| explain(name, setting))
+}
+
+fn has_funnel_name(options: &Options, view: &View) -> bool {
+    let runs_funnel = |name: &str| {
+        let node = name.split_once('.').and_then(|(label, _)| view.node_by_name(&label.to_ascii_lowercase()));
+        let full_name = node.filter(|node| view.runs_funnel(node.id)).and_then(|node| view.domain_name(node));
+        full_name.is_some_and(|it| it.eq_ignore_ascii_case(name))
+    };
+    // Of the keys that set these names, only this one can be stored in the cluster.
+    let stored = view.setting_text(key::SERVER_URL.name()).and_then(|url| url.parse::<ServerUrl>().ok());
+    stored.is_some_and(|url| runs_funnel(url.host()))
+        || options.settings.file_config().own_names().any(|(name, _)| runs_funnel(name))
 }
 
 fn names(config: &Config) -> Names {
-    config.own_names().into_iter().map(|(name, setting)| (name, setting.to_owned())).collect()
+    config.own_names().map(|(name, setting)| (name.to_owned(), setting.to_owned())).collect()
 }
 
 fn setting_of<'a>(names: &'a Names, name: &str) -> Option<&'a str> {

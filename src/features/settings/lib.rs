@@ -135,6 +135,11 @@ impl TailnetSettings {
         Self { virtual_ip_check: check, ..self }
     }
 
+    /// Returns this replica's configuration without the stored settings.
+    pub fn file_config(&self) -> &Config {
+        &self.file
+    }
+
     /// Returns all settings with their current values.
     pub fn list(&self, view: &State) -> Vec<(&'static Setting, CurrentValue)> {
         let mut stored = self.stored(view);

@@ -50,10 +50,8 @@ pub(crate) async fn list(
 
 /// Returns true if a node accepted a connection for its own name or a custom domain, and false if that is unknown.
 async fn verify(options: &Options, view: &View, own: &OwnNames, node: &Node) -> Result<bool, Blocked> {
-    let own_name = view.domain_name(node).unwrap_or_default();
-    let mut names = vec![own_name.as_str()];
-    names.extend(funnel_domains::of_node(view, node.id).map(String::as_str));
-    names.retain(|name| !own.is_everywhere(name));
+    let forwarded: Vec<String> = forwarded_names(view, own, node).collect();
+    let names: Vec<&str> = forwarded.iter().map(String::as_str).collect();
     if names.is_empty() {
         return Err(Blocked::NoName);
     }
@@ -100,7 +98,13 @@ enum Blocked {
 }
 
 /// Returns the sorted IDs of the nodes that the policy permits and that an ingress forwards connections to.
-pub(crate) fn forwarded_to(view: &View, policy: &PolicyView) -> Vec<NodeId> {
+pub(crate) fn forwarded_to(view: &View, policy: &PolicyView, own: &OwnNames) -> Vec<NodeId> {
     let nodes = policy.published(view).filter(|node| forwarding::ports(view, policy, node).is_ok());
-    nodes.map(|node| node.id).collect()
+    nodes.filter(|node| forwarded_names(view, own, node).next().is_some()).map(|node| node.id).collect()
+}
+
+/// Returns a node's name and custom domains, except for those that every replica keeps for itself.
+fn forwarded_names(view: &View, own: &OwnNames, node: &Node) -> impl Iterator<Item = String> {
+    let names = std::iter::once(view.domain_name(node).unwrap_or_default());
+    names.chain(funnel_domains::of_node(view, node.id).cloned()).filter(move |name| !own.is_everywhere(name))
 }

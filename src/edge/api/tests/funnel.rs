@@ -231,6 +231,12 @@ async fn status_reports_published_names_that_became_the_servers_own() {
     assert!(has_fix(&app["steps"][0]["message"], "wiki.example.org"), "{app}");
     let node = world.ok("GET", "/funnel/nodes", Value::Null).await["nodes"][0].take();
     assert!(node["state"] == "blocked" && has_fix(&node["reason"], "web.example.com"), "{node}");
+    assert_eq!(world.ok("GET", "/machines?property=funnel", Value::Null).await["total"], 0);
+    assert_eq!(world.ok("GET", "/node/2/details", Value::Null).await["machine"]["funnel"], false);
+    // A custom domain still leads to the node. Without an address, the ingress causes no DNS lookup.
+    report(&world, 1, IngressReport { addresses: Vec::new(), ..ingress_report(1, 7) }).await;
+    world.ok("PUT", "/funnel/domains/shop.example.org", json!({"nodeIds": ["2"]})).await;
+    assert_eq!(world.ok("GET", "/node/2/details", Value::Null).await["machine"]["funnel"], true);
     // The conflict doesn't block other changes.
     world.ok("POST", "/apps/wiki", json!({"targets": ["web:81"]})).await;
 }

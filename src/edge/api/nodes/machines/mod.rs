@@ -17,6 +17,7 @@ use axum::extract::{Path, State};
 use query::MachineQuery;
 use quorumscale_admin::auth::Principal;
 use quorumscale_admin::error::OperationError;
+use quorumscale_admin::own_names::OwnNames;
 use quorumscale_config::key;
 use quorumscale_inventory::Inventory;
 use quorumscale_state::{State as View, Time};
@@ -40,8 +41,9 @@ async fn list(
     Query(query): Query<MachineQuery>,
     ReadState(view): ReadState,
 ) -> Result<Json<MachinePage>, OperationError> {
+    let own = OwnNames::collect_for_nodes(&options, &view).await;
     let search = move || {
-        let list = query.run(&inventory(&options, &view, &principal))?;
+        let list = query.run(&inventory(&options, &view, &principal, &own))?;
         let ids = |is_flagged: &dyn Fn(quorumscale_state::NodeId) -> bool| {
             list.machines
                 .iter()
@@ -62,7 +64,8 @@ async fn count(
     principal: Principal,
     ReadState(view): ReadState,
 ) -> Result<Json<MachineSummary>, OperationError> {
-    scan(move || Ok(Json(MachineSummary::of(&inventory(&options, &view, &principal))))).await
+    let own = OwnNames::collect_for_nodes(&options, &view).await;
+    scan(move || Ok(Json(MachineSummary::of(&inventory(&options, &view, &principal, &own))))).await
 }
 
 async fn show(
@@ -71,16 +74,17 @@ async fn show(
     Path(node): Path<String>,
     ReadState(view): ReadState,
 ) -> Result<Json<MachineDetails>, OperationError> {
+    let own = OwnNames::collect_for_nodes(&options, &view).await;
     let node = view.node(node_id(&node)?).ok_or_else(|| OperationError::not_found("node not found"))?;
-    Ok(Json(MachineDetails { machine: render::machine(&inventory(&options, &view, &principal), node) }))
+    Ok(Json(MachineDetails { machine: render::machine(&inventory(&options, &view, &principal, &own), node) }))
 }
 
-fn inventory<'v>(options: &Options, view: &'v View, principal: &Principal) -> Inventory<'v> {
+fn inventory<'v>(options: &Options, view: &'v View, principal: &Principal, own: &OwnNames) -> Inventory<'v> {
     let latest_version = options.settings.get(view, key::DEVICES_LATEST_VERSION);
     let latest_version = latest_version.parse().ok();
     let inventory = Inventory::new(view, principal.member(), Time::cluster_now(), latest_version);
     if !view.is_funnel_enabled() {
         return inventory;
     }
-    inventory.with_published(crate::funnel::nodes::forwarded_to(view, &options.policies.in_force(view)))
+    inventory.with_published(crate::funnel::nodes::forwarded_to(view, &options.policies.in_force(view), own))
 }
