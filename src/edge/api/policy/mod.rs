@@ -19,17 +19,14 @@ use quorumscale_admin::auth::Permission;
 use quorumscale_admin::error::OperationError;
 use quorumscale_admin::error::Reason;
 use quorumscale_admin::policy::validation::{diagnose, refused};
+use quorumscale_admin::policy::workers::EXCERPTS;
 use quorumscale_admin::{formats, policy};
 use quorumscale_cluster::WriteContext;
-use quorumscale_limits::workers::Workers;
 use quorumscale_policy::{Diagnosis, Diagnostic, PolicyError};
 use quorumscale_state::State as View;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
-
-/// Excerpts have their own queue, so that opening a page doesn't wait for a long comparison.
-static EXCERPTS: Workers = Workers::new("policy requests", 1, 32);
 
 /// Returns the operations on the policy.
 pub fn operations() -> Vec<Operation> {
@@ -93,18 +90,22 @@ struct Selection {
 
 /// Returns the active policy, even if it was loaded from a file.
 async fn show(
+    State(options): State<Arc<Options>>,
     ReadState(view): ReadState,
     Query(Selection { sections }): Query<Selection>,
 ) -> Result<Json<PolicyAnswer>, OperationError> {
-    let Json(mut answer) = PolicyAnswer::of(&view, Vec::new())?;
-    if !sections.is_empty() {
-        let text = answer.policy;
-        answer.bytes = Some(text.len());
-        let cut = move || {
-            let names: Vec<&str> = sections.split(',').collect();
-            hujson::excerpt(&text, &names).unwrap_or(text)
-        };
-        answer.policy = EXCERPTS.run(cut).await?;
+    if sections.is_empty() {
+        return PolicyAnswer::of(&view, Vec::new());
+    }
+    EXCERPTS.run(&options, view, move |view, _| excerpt(view, &sections)).await?
+}
+
+fn excerpt(view: &View, sections: &str) -> Result<Json<PolicyAnswer>, OperationError> {
+    let Json(mut answer) = PolicyAnswer::of(view, Vec::new())?;
+    let names: Vec<&str> = sections.split(',').collect();
+    answer.bytes = Some(answer.policy.len());
+    if let Some(part) = hujson::excerpt(&answer.policy, &names) {
+        answer.policy = part;
     }
     Ok(Json(answer))
 }

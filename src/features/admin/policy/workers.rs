@@ -19,6 +19,8 @@ pub static WRITES: Workers =
 /// The worker that lists policy versions, which an admin needs in order to restore one.
 pub static HISTORY: Workers =
     Workers { queue: workers::Workers::new("policy requests", 1, 32), reserve: Some("policy history") };
+/// The worker that selects sections of the policy, so that opening a page doesn't wait for a long comparison.
+pub static EXCERPTS: Workers = Workers { queue: workers::Workers::new("policy requests", 1, 32), reserve: None };
 /// The worker for searches of the audit log, which may decode every entry.
 pub static SEARCHES: Workers =
     Workers { queue: workers::Workers::new("audit log searches", 1, 32), reserve: Some("audit log search") };

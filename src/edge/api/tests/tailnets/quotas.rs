@@ -48,6 +48,25 @@ async fn access_can_be_taken_away_over_every_quota() {
 }
 
 #[tokio::test]
+async fn selecting_sections_needs_policy_time() {
+    use quorumscale_util::work::{at_low_priority, cpu_time};
+    let host = Host::new();
+    let acme = host.create("acme").await;
+    acme.ok("PUT", "/policy", json!({"policy": r#"{"grants": []}"#})).await;
+    host.root.ok("PATCH", "/tailnets/acme", json!({"quotas": {"policySecondsPerMinute": 1}})).await;
+    acme.ok("GET", "/policy?sections=grants", Value::Null).await;
+    let use_up = || {
+        // The work has its own thread, whose CPU time starts at zero.
+        while cpu_time().as_millis() < 1500 {
+            std::hint::spin_loop();
+        }
+    };
+    acme.world.cluster.account().unwrap().charging(|| at_low_priority(use_up));
+    acme.refuses("GET", "/policy?sections=grants", Value::Null, "seconds of policy checks").await;
+    acme.ok("GET", "/policy", Value::Null).await;
+}
+
+#[tokio::test]
 async fn import_applies_this_clusters_terms() {
     let (host, other) = (Host::new(), Host::new());
     let acme = host.create("acme").await;

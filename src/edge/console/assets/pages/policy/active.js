@@ -18,6 +18,16 @@ function unlessMissing(error) {
 }
 
 /**
+ * Continues without a result that a rate limit has refused, so that an admin can always take access away.
+ * @param {unknown} error
+ * @returns {null}
+ */
+export function skipIfLimited(error) {
+  if (error instanceof ApiError && error.status === 429) return null;
+  throw error;
+}
+
+/**
  * @param {"GET" | "HEAD"} method
  * @param {string} path
  */
@@ -42,7 +52,8 @@ export class PolicyCopy {
   /** Updates the copy, and returns a short value that changes whenever the policy does. */
   async refresh() {
     if (this.version && (await read("HEAD", "/policy")).version === this.version) return this.version;
-    const { body, version } = await read("GET", this.path);
+    // Selecting sections counts toward a hosted tailnet's policy time, and reading the whole text doesn't.
+    const { body, version } = (await read("GET", this.path).catch(skipIfLimited)) ?? (await read("GET", "/policy"));
     [this.version, this.text] = [version, normalize(body?.policy ?? "")];
     this.size = body?.bytes ?? this.text.length;
     return version || String(body?.updatedAt ?? "");

@@ -9,14 +9,14 @@ import { confirm } from "../../ui/dialog.js";
 import { h, show } from "../../ui/dom.js";
 import { callout } from "../../ui/layout.js";
 import { notify } from "../../ui/toast.js";
-import { activePolicy, followPolicy } from "./active.js";
+import { activePolicy, followPolicy, skipIfLimited } from "./active.js";
 import { completer } from "./completion.js";
 import { lineDiff } from "./diff.js";
 import { Draft } from "./draft.js";
 import { PolicyEditor } from "./editor.js";
 import { pickExample } from "./example-picker.js";
 import { loadSuggestions } from "./names.js";
-import { reviewAndReplace, showChanges, skipIfLimited } from "./review.js";
+import { reviewAndReplace, showChanges } from "./review.js";
 import { createTextArea } from "./textarea.js";
 import { liveValidation } from "./validation.js";
 

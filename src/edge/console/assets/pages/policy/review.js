@@ -1,6 +1,6 @@
 // Shows what a change to the policy does: the changed lines, and who gains or loses access.
 
-import { ApiError, get, request } from "../../core/api.js";
+import { get, request } from "../../core/api.js";
 import { badge } from "../../ui/badges.js";
 import { markAsWrite } from "../../ui/buttons.js";
 import { dialog } from "../../ui/dialog.js";
@@ -9,7 +9,7 @@ import { count } from "../../ui/format.js";
 import { icon } from "../../ui/icons.js";
 import { callout } from "../../ui/layout.js";
 import { notify } from "../../ui/toast.js";
-import { replacePolicy } from "./active.js";
+import { replacePolicy, skipIfLimited } from "./active.js";
 import { lineDiff } from "./diff.js";
 import { addedNamesakes } from "./namesakes.js";
 
@@ -19,16 +19,6 @@ import { addedNamesakes } from "./namesakes.js";
 
 /** More lines than this would make the dialog slow to open. */
 const MAX_LINES = 5000;
-
-/**
- * Continues without a preview that a rate limit has refused, so that an admin can always take access away.
- * @param {unknown} error
- * @returns {null}
- */
-export function skipIfLimited(error) {
-  if (error instanceof ApiError && error.status === 429) return null;
-  throw error;
-}
 
 /**
  * Previews the effects of a policy. Returns true if the user confirms them.

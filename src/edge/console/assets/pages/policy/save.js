@@ -3,10 +3,10 @@
 import { request, resync } from "../../core/api.js";
 import { Canceled } from "../../ui/form.js";
 import { notify } from "../../ui/toast.js";
-import { activePolicy, replacePolicy } from "./active.js";
+import { activePolicy, replacePolicy, skipIfLimited } from "./active.js";
 import { STARTER_POLICY } from "./draft.js";
 import { entries } from "./entries.js";
-import { review, skipIfLimited } from "./review.js";
+import { review } from "./review.js";
 import { diagnose } from "./validation.js";
 
 /** Returns the active policy, or its equivalent if none is saved. */

@@ -1,7 +1,7 @@
 // Reads a version of the policy as a diff from another, which is usually a small part of its size.
 
 import { get } from "../../core/api.js";
-import { skipIfLimited } from "./review.js";
+import { skipIfLimited } from "./active.js";
 
 /** The diff of a text with fewer lines, such as minified JSON, can be larger than the text. */
 const MIN_LINES = 50;
