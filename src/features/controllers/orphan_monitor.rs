@@ -6,7 +6,7 @@ use quorumscale_state::people::assets::AssetId;
 use quorumscale_state::people::{directory, local_user, notice_expiry, suspension};
 use std::time::Duration;
 
-/// Listing the credentials and nodes scans all of them.
+/// Listing the credentials scans all of them.
 const INTERVAL: Duration = Duration::from_secs(3);
 
 /// Runs until the future is dropped.
@@ -55,8 +55,7 @@ fn problem(view: &State) -> Option<String> {
     if !suspended.is_empty() {
         return Some(suspended.join("; "));
     }
-    suspension::handover_end(view)?;
-    let end = notice_expiry::awaiting_adoption(view).iter().filter_map(|orphan| orphan.works_until).min()?;
+    let end = notice_expiry::next_deadline(view)?;
     Some(format!(
         "some credentials or nodes stop working at {end} unless you adopt them: see \"quorumscale users orphans\""
     ))

@@ -56,6 +56,7 @@ pub(super) struct Indexes {
     pub app_connector: OrdSet<NodeId>,
     /// Nodes whose clients report a running Funnel.
     pub funnel_node: OrdSet<NodeId>,
+    pub node_with_notice_expiry: OrdSet<NodeId>,
     pub dns: DnsIndex,
     pub services: service::index::ServiceIndex,
     pub lock: lock::index::LockIndex,
@@ -237,6 +238,8 @@ pub(super) fn nodes(ix: &mut Indexes, &id: &NodeId, old: Option<&Node>, new: Opt
     move_member(&mut ix.expired_node, old.and_then(expired), new.and_then(expired));
     let awaiting = |node: &Node| node.awaits_approval.then_some(id);
     move_member(&mut ix.node_awaiting_approval, old.and_then(awaiting), new.and_then(awaiting));
+    let limited = |node: &Node| node.notice_expiry.is_some().then_some(id);
+    move_member(&mut ix.node_with_notice_expiry, old.and_then(limited), new.and_then(limited));
     approval::reindex(&mut ix.approvals, old, new);
     let ephemeral = |node: Option<&Node>| usize::from(node.is_some_and(|node| node.ephemeral));
     ix.ephemeral_nodes = ix.ephemeral_nodes + ephemeral(new) - ephemeral(old);

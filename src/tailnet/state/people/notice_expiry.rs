@@ -66,7 +66,8 @@ impl NoticeExpiry {
 /// Returns the nodes that can get their normal expiry back. A node that has already expired must log in again, because
 /// its logout or its user's reset would have left no trace.
 fn limited(state: &State) -> impl Iterator<Item = (&Node, &NoticeExpiry)> {
-    let active = state.nodes().filter(|node| !node.is_expired(state.clock()));
+    let nodes = state.indexes.node_with_notice_expiry.iter().filter_map(move |id| state.node(*id));
+    let active = nodes.filter(|node| !node.is_expired(state.clock()));
     active.filter_map(|node| Some((&**node, node.notice_expiry.as_deref()?)))
 }
 
@@ -87,6 +88,15 @@ pub fn awaiting_adoption(state: &State) -> Vec<Orphan> {
         },
     );
     credentials.into_iter().chain(nodes).collect()
+}
+
+/// Returns the earliest time at which something that awaits adoption stops working.
+pub fn next_deadline(state: &State) -> Option<Time> {
+    // Listing the credentials scans all of them. The timer stops with their last notice, although nodes may remain.
+    if suspension::handover_end(state).is_none() && limited(state).next().is_none() {
+        return None;
+    }
+    awaiting_adoption(state).iter().filter_map(|orphan| orphan.works_until).min()
 }
 
 /// Restores the normal expiry of a node that an admin has checked. Returns false if the node is not limited.

@@ -268,6 +268,7 @@ fn node_that_was_in_the_trash_during_the_adoption_needs_its_own() {
     for disabled in [false, true, false] {
         world.ok(disable(BOB, disabled));
         assert_eq!((world.get(id).expiry, orphaned_nodes(&world.state)), (deadline, vec![target.clone()]));
+        assert_eq!(notice_expiry::next_deadline(&world.state), deadline);
     }
     world.edit(adoption_of(&target, &[])).unwrap();
     assert_eq!((world.get(id).expiry, orphaned_nodes(&world.state).len()), (None, 0));
