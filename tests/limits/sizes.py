@@ -117,6 +117,16 @@ def settings(admin):
             yield f"setting {key} as {kind}", limit, "PATCH", build
 
 
+def read_large_policy(admin, request):
+    """Sends the small requests whose cost depends on the stored policy, so that `check_steps` covers them."""
+    assert (response := admin.send("PUT", *request)).status == 200, response.text
+    acl = "/api/v2/tailnet/-/acl"
+    for path in ["/api/v1/policy", "/api/v1/policy?sections=groups", "/api/v1/policy/history", acl, f"{acl}?details=true"]:
+        assert (response := admin.send("GET", path, None)).status == 200, response.text
+    assert admin.replica.send(admin.headers | {"If-Match": '"other"'}, "POST", acl, POLICY).status == 412
+    admin.send("PUT", "/api/v1/policy", {"policy": json.dumps(POLICY)})
+
+
 def run(replica):
     everyone, responses, count = callers(replica), [], 0
     for label, limit, method, build in [*operations(replica), *settings(everyone[0])]:
@@ -133,6 +143,7 @@ def run(replica):
                 if method != "GET" and re.search(r"/(policy|acl) ", label):
                     caller.send("PUT", "/api/v1/policy", {"policy": json.dumps(POLICY)})
             if label.startswith("PUT /api/v1/policy .policy"):
+                read_large_policy(everyone[0], build(limit))
                 time.sleep(POLICY_RETENTION)
     backup = ("POST", "/api/v1/cluster/snapshot", {"passphrase": text_for("passphrase")})
     statuses = set(concurrent.futures.ThreadPoolExecutor(10).map(lambda _: everyone[0].send(*backup).status, range(10)))

@@ -18,9 +18,11 @@ use quorumscale_admin::error_text::scrub;
 use quorumscale_admin::policy;
 use quorumscale_admin::policy::validation::diagnose;
 use quorumscale_cluster::WriteContext;
+use quorumscale_limits::workers::{Ticket, WorkError, Workers};
 use quorumscale_policy::Diagnostic;
 use quorumscale_state::State as View;
 use quorumscale_util::text_file;
+use quorumscale_util::work::at_low_priority;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
@@ -51,6 +53,9 @@ const ACTION: &str = "setting policy";
 const HUJSON: &str = "application/hujson";
 const JSON: &str = "application/json";
 
+/// Formats policies for their ETag. No quota refuses that, because a program needs the ETag to take access away.
+static FORMATTING: Workers = Workers::new("policy downloads", 1, 32);
+
 /// A response that contains a policy, or the reasons why it was rejected.
 struct PolicyResponse(Response);
 
@@ -79,17 +84,25 @@ async fn show(
     ReadState(view): ReadState,
     request: Request,
 ) -> Result<PolicyResponse, OperationError> {
-    let text = current(&view);
     if !query.details {
-        return Ok(file(text, request.headers()));
+        let headers = request.headers().clone();
+        return Ok(in_turn(FORMATTING.admit()?, move || file(current(&view), &headers)).await?);
     }
-    let diagnosis = diagnose(&options, view.clone(), text.to_owned()).await?;
-    let details = json!({
-        "acl": base64::engine::general_purpose::STANDARD.encode(text),
-        "warnings": diagnosis.warnings.iter().map(located).collect::<Vec<_>>(),
-        "errors": diagnosis.errors.iter().map(located).collect::<Vec<_>>(),
-    });
-    Ok(PolicyResponse(([(header::ETAG, canonical_hash(text))], Json(details)).into_response()))
+    let diagnosis = diagnose(&options, view.clone(), current(&view).to_owned()).await?;
+    let respond = move || {
+        let text = current(&view);
+        let details = json!({
+            "acl": base64::engine::general_purpose::STANDARD.encode(text),
+            "warnings": diagnosis.warnings.iter().map(located).collect::<Vec<_>>(),
+            "errors": diagnosis.errors.iter().map(located).collect::<Vec<_>>(),
+        });
+        PolicyResponse(([(header::ETAG, canonical_hash(text))], Json(details)).into_response())
+    };
+    Ok(in_turn(FORMATTING.admit()?, respond).await?)
+}
+
+async fn in_turn<T: Send + 'static>(ticket: Ticket, work: impl FnOnce() -> T + Send + 'static) -> Result<T, WorkError> {
+    ticket.run(move || at_low_priority(work)).await
 }
 
 #[derive(Default, Deserialize, JsonSchema)]
@@ -123,7 +136,15 @@ async fn set(
         None => return invalid("the body is empty: send the policy, or add ?reset=true to allow all traffic"),
     };
     let expected = headers.get(header::IF_MATCH).map(|tag| tag.to_str().unwrap_or_default().trim());
-    let is_expected = expected.filter(|tag| *tag != "*").map(|tag| move |view: &View| matches(tag, current(view)));
+    let mut is_expected = None;
+    if let Some(tag) = expected.filter(|tag| *tag != "*").map(str::to_owned) {
+        let view = options.cluster.linearizable().await?;
+        let compare = move || matches(&tag, current(&view)).then(|| view.policy_version());
+        let version = in_turn(FORMATTING.admit()?, compare).await?;
+        is_expected = Some(move |view: &View| Some(view.policy_version()) == version);
+    }
+    // A full queue must not turn a saved policy into an error.
+    let ticket = FORMATTING.admit()?;
     if let Err(error) = policy::set(&options, ctx, text.clone(), is_expected.as_ref().map(|it| it as _)).await? {
         let errors = diagnose(&options, options.cluster.view(), text)
             .await
@@ -131,7 +152,7 @@ async fn set(
             .unwrap_or_default();
         return Ok(rejection(if errors.is_empty() { vec![Diagnostic::general(error)] } else { errors }).await);
     }
-    Ok(file(&text, &headers))
+    Ok(in_turn(ticket, move || file(&text, &headers)).await?)
 }
 
 /// Reads a request body as text. Returns `None` if it is empty.
