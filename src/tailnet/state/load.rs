@@ -3,10 +3,15 @@
 use crate::apply::Write;
 use crate::audit::detail::{self, AuditDetail};
 use crate::state_hash::BulkHasher;
+use crate::table::compressed::BLOCK_BYTES;
 use crate::table::{self, AuditDetails, AuditTable, Table};
 use crate::tailnets::Directory;
 use crate::{PREVIOUS_FORMAT, Row, State, StateHash, TailnetId, audit};
 use std::collections::BTreeMap;
+use std::iter::Peekable;
+
+/// A record's stored key and value.
+type Record = (Vec<u8>, Vec<u8>);
 
 /// An error returned when this release cannot read a stored record.
 #[derive(Debug, thiserror::Error)]
@@ -50,7 +55,7 @@ pub struct Loaded {
 
 impl State {
     /// Rebuilds a state from the output of [`State::rows`], and validates every record.
-    pub fn load(rows: impl IntoIterator<Item = (Vec<u8>, Vec<u8>)>) -> Result<Self, LoadError> {
+    pub fn load(rows: impl IntoIterator<Item = Record>) -> Result<Self, LoadError> {
         let mut hasher = BulkHasher::default();
         let unhashed = load(&mut rows.into_iter().inspect(|(key, value)| hasher.add(key, value)), false)?;
         Ok(unhashed.with_hash(hasher).state)
@@ -58,7 +63,7 @@ impl State {
 
     /// Rebuilds a state from a replica's store, a snapshot or a backup. The caller must verify their hash, because the
     /// audit log is accepted in the encoding that it has.
-    pub fn load_stored(rows: &mut dyn Iterator<Item = (Vec<u8>, Vec<u8>)>) -> Result<Unhashed, LoadError> {
+    pub fn load_stored(rows: &mut dyn Iterator<Item = Record>) -> Result<Unhashed, LoadError> {
         load(rows, true)
     }
 
@@ -84,18 +89,24 @@ impl State {
     }
 }
 
-fn load(rows: &mut dyn Iterator<Item = (Vec<u8>, Vec<u8>)>, is_from_replica: bool) -> Result<Unhashed, LoadError> {
+fn load(rows: &mut dyn Iterator<Item = Record>, is_from_replica: bool) -> Result<Unhashed, LoadError> {
     let (mut state, mut hosted) = (State::default(), BTreeMap::<TailnetId, State>::new());
     let mut corrections = StateHash::default();
-    for (stored_key, value) in rows {
+    let mut rows = rows.peekable();
+    while let Some((stored_key, value)) = rows.next() {
         // The previous release stores the same bytes as this one. The format is in the first record.
         let is_audit_current = is_from_replica && state.command_format() >= PREVIOUS_FORMAT;
         let (tailnet, key) = match Directory::split_key(&stored_key) {
             Some((id, key)) => (hosted.entry(id).or_default(), key),
             None => (&mut state, stored_key.as_slice()),
         };
+        if is_audit_current && matches!(key.first(), Some(&(AuditTable::NUMBER | AuditDetails::NUMBER))) {
+            let key_start = stored_key.len() - key.len();
+            load_block(tailnet, key_start, &next_block((stored_key, value), &mut rows))?;
+            continue;
+        }
         // The state's hash covers this release's encoding, because an older release may have used another.
-        if let Some(encoded) = load_record(tailnet, key, &value, is_audit_current)?.filter(|it| *it != value) {
+        if let Some(encoded) = load_record(tailnet, key, &value)?.filter(|it| *it != value) {
             corrections.remove(&stored_key, &value);
             corrections.add(&stored_key, &encoded);
         }
@@ -106,37 +117,47 @@ fn load(rows: &mut dyn Iterator<Item = (Vec<u8>, Vec<u8>)>, is_from_replica: boo
     Ok(Unhashed { state, corrections })
 }
 
-/// Adds a record to a tailnet. Returns this release's encoding of it, unless that is known to be `value`.
-fn load_record(
-    tailnet: &mut State,
-    key: &[u8],
-    value: &[u8],
-    is_audit_current: bool,
-) -> Result<Option<Vec<u8>>, LoadError> {
-    let is_in = |number: u8| key.first() == Some(&number);
-    let malformed = |error| LoadError::malformed(key, &error);
-    if is_audit_current && (is_in(AuditTable::NUMBER) || is_in(AuditDetails::NUMBER)) {
-        load_encoded(tailnet, key, value).map(|()| None).map_err(malformed)
-    } else if is_in(AuditDetails::NUMBER) {
-        // The table itself accepts any JSON.
-        let detail: AuditDetail = serde_json::from_slice(value).map_err(malformed)?;
-        table::load_row(tailnet, key, Some(table::stored_value(&detail).as_slice()), true)
-    } else {
-        table::load_row(tailnet, key, Some(value), true)
+/// Adds a record to a tailnet, and returns this release's encoding of it.
+fn load_record(tailnet: &mut State, key: &[u8], value: &[u8]) -> Result<Option<Vec<u8>>, LoadError> {
+    if key.first() != Some(&AuditDetails::NUMBER) {
+        return table::load_row(tailnet, key, Some(value), true);
     }
+    // The table itself accepts any JSON.
+    let detail: AuditDetail = serde_json::from_slice(value).map_err(|error| LoadError::malformed(key, &error))?;
+    table::load_row(tailnet, key, Some(table::stored_value(&detail).as_slice()), true)
 }
 
-/// Adds an audit log entry or its details, in the encoding that they have.
-fn load_encoded(tailnet: &mut State, key: &[u8], value: &[u8]) -> serde_json::Result<()> {
-    let json = str::from_utf8(value).map_err(serde::de::Error::custom)?;
-    if key[0] == AuditTable::NUMBER {
-        let key = table::read_key::<AuditTable>(key)?;
-        audit::index_encoded(&mut tailnet.indexes, key, json)?;
-        tailnet.tables.audit.insert_encoded(key, json);
-    } else {
-        let id = table::read_key::<AuditDetails>(key)?;
-        detail::reindex_encoded(&mut tailnet.indexes, &id, None, Some(json));
-        tailnet.tables.audit_details.insert_encoded(id, json);
+/// Takes the audit records that fit in a block with `first`, and whose keys differ only in the final number.
+fn next_block(first: Record, rows: &mut Peekable<impl Iterator<Item = Record>>) -> Vec<Record> {
+    let series = first.0[..first.0.len().saturating_sub(size_of::<u64>())].to_vec();
+    let (length, mut size, mut block) = (first.0.len(), first.1.len(), vec![first]);
+    while size < BLOCK_BYTES
+        && let Some(record) = rows.next_if(|(key, _)| key.len() == length && key.starts_with(&series))
+    {
+        size += record.1.len();
+        block.push(record);
     }
+    block
+}
+
+/// Adds audit log entries or their details, in the encoding that they have. The tailnet's own keys begin at `key_start`.
+fn load_block(tailnet: &mut State, key_start: usize, block: &[Record]) -> Result<(), LoadError> {
+    let (mut entries, mut details) = (Vec::new(), Vec::new());
+    for (key, value) in block {
+        let key = &key[key_start..];
+        let malformed = |error: serde_json::Error| LoadError::malformed(key, &error);
+        let json = str::from_utf8(value).map_err(serde::de::Error::custom).map_err(malformed)?;
+        if key[0] == AuditTable::NUMBER {
+            let number = table::read_key::<AuditTable>(key).map_err(malformed)?;
+            audit::index_encoded(&mut tailnet.indexes, number, json).map_err(malformed)?;
+            entries.push((number, json));
+        } else {
+            let id = table::read_key::<AuditDetails>(key).map_err(malformed)?;
+            detail::reindex_encoded(&mut tailnet.indexes, &id, None, Some(json));
+            details.push((id, json));
+        }
+    }
+    tailnet.tables.audit.insert_block(entries);
+    tailnet.tables.audit_details.insert_block(details);
     Ok(())
 }

@@ -20,7 +20,7 @@ use crate::{
 use serde::Serialize;
 use std::any::Any;
 use std::collections::BTreeMap;
-use std::ops::Deref;
+use std::ops::{Bound, Deref};
 use std::sync::Arc;
 
 /// A command that is being applied. Dereferences to [`State`] for reads.
@@ -309,7 +309,8 @@ impl<'a> Transaction<'a> {
 
     /// Returns the keys of a table's records that this command has written so far.
     pub fn written_keys<T: Table>(&self) -> impl Iterator<Item = T::Key> {
-        let keys = self.written.range(vec![T::NUMBER]..).map_while(|(key, _)| key.strip_prefix(&[T::NUMBER]));
+        let rows = self.written.range::<[u8], _>((Bound::Included([T::NUMBER].as_slice()), Bound::Unbounded));
+        let keys = rows.map_while(|(key, _)| key.strip_prefix(&[T::NUMBER]));
         keys.filter_map(RowKey::read)
     }
 

@@ -16,7 +16,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 /// Reading one record decompresses about this many bytes. A record that is larger is never compressed.
-const BLOCK_BYTES: usize = 32 << 10;
+pub(crate) const BLOCK_BYTES: usize = 32 << 10;
 /// A reader of the audit log alternates between three lists and their details.
 const CACHED_BLOCKS: usize = 4;
 
@@ -70,7 +70,7 @@ impl<K: SerialKey, R: Serialize + DeserializeOwned> Compressed<K, R> {
     }
 
     /// Inserts a record's encoding, which must be valid.
-    pub fn insert_encoded(&mut self, key: K, json: &str) {
+    fn insert_encoded(&mut self, key: K, json: &str) {
         let stored = Stored::new(Arc::new(Block::Plain(json.into())), 0..json.len());
         if let Some(old) = self.rows.insert(key, stored) {
             return self.release(&old);
@@ -84,6 +84,20 @@ impl<K: SerialKey, R: Serialize + DeserializeOwned> Compressed<K, R> {
             let first = self.rows.range(..=key).rev().take_while(is_open).last().map_or(key, |(first, _)| *first);
             self.pack(first..=key);
         }
+    }
+
+    /// Inserts valid encodings as one block. Their keys must be new, ascending and of one series.
+    pub fn insert_block(&mut self, records: Vec<(K, &str)>) {
+        let (mut text, mut members) = (String::with_capacity(2 * BLOCK_BYTES), Vec::with_capacity(records.len()));
+        for (key, json) in records {
+            if json.len() > BLOCK_BYTES {
+                self.insert_encoded(key, json);
+                continue;
+            }
+            members.push((key, text.len()..text.len() + json.len()));
+            text.push_str(json);
+        }
+        self.compress(&text, members);
     }
 
     pub fn remove(&mut self, key: &K) {
@@ -104,7 +118,7 @@ impl<K: SerialKey, R: Serialize + DeserializeOwned> Compressed<K, R> {
     fn pack(&mut self, keys: RangeInclusive<K>) {
         let rows = self.rows.range(keys).filter(|(_, stored)| stored.bytes.len() <= BLOCK_BYTES);
         let mut rows = rows.map(|(key, stored)| (*key, stored.clone())).collect::<Vec<_>>().into_iter().peekable();
-        while let Some(&(first, _)) = rows.peek() {
+        while rows.peek().is_some() {
             let (mut text, mut members) = (String::with_capacity(2 * BLOCK_BYTES), Vec::new());
             // The higher limit lets the records that trigger compression fit into one block.
             while let Some((key, stored)) = rows.next_if(|_| text.len() < BLOCK_BYTES * 3 / 2) {
@@ -112,12 +126,17 @@ impl<K: SerialKey, R: Serialize + DeserializeOwned> Compressed<K, R> {
                 stored.read(|json| text.push_str(json));
                 members.push((key, start..text.len()));
             }
-            let packed = zstd::bulk::compress(text.as_bytes(), 1).expect("compressing to memory should not fail");
-            let keys = first..=members.last().map_or(first, |(last, _)| *last);
-            let block = Arc::new(Block::Packed { keys, size: text.len(), packed: packed.into() });
-            for (key, bytes) in members {
-                self.rows.insert(key, Stored::new(block.clone(), bytes));
-            }
+            self.compress(&text, members);
+        }
+    }
+
+    /// Stores a block, and points each key to its part of the text.
+    fn compress(&mut self, text: &str, members: Vec<(K, Range<usize>)>) {
+        let (Some((first, _)), Some((last, _))) = (members.first(), members.last()) else { return };
+        let packed = zstd::bulk::compress(text.as_bytes(), 1).expect("compressing to memory should not fail");
+        let block = Arc::new(Block::Packed { keys: *first..=*last, size: text.len(), packed: packed.into() });
+        for (key, bytes) in members {
+            self.rows.insert(key, Stored::new(block.clone(), bytes));
         }
     }
 }
@@ -260,6 +279,18 @@ mod tests {
                 (earlier, earlier_model) = (table.clone(), model.clone());
             }
         }
+    }
+
+    #[test]
+    fn inserted_block_is_compressed_except_for_large_records() {
+        let records = [10, BLOCK_BYTES, 20_000, 0].map(|length| format!("\"{}\"", "x".repeat(length)));
+        let mut table = Table::default();
+        table.insert_block((0..).map(|number| (1, number)).zip(records.iter().map(String::as_str)).collect());
+        assert!(table.values().map(|stored| stored.read(str::to_owned)).eq(records.iter().cloned()));
+        let (held, whole) = sizes(&table);
+        assert!((BLOCK_BYTES..BLOCK_BYTES + 200).contains(&held), "{held} of {whole}");
+        table.remove(&(1, 2));
+        assert_eq!(sizes(&table).1, whole - records[2].len());
     }
 
     #[test]

@@ -382,12 +382,17 @@ pub(super) fn read_key<T: Table>(stored: &[u8]) -> serde_json::Result<T::Key> {
 
 /// Encodes a record's key for storage.
 pub(super) fn stored_key<T: Table>(key: &T::Key) -> Vec<u8> {
-    let mut bytes = vec![T::NUMBER];
+    // Most keys then need a single allocation.
+    let mut bytes = Vec::with_capacity(32);
+    bytes.push(T::NUMBER);
     key.write(&mut bytes);
     bytes
 }
 
 /// Encodes a record for storage.
 pub(super) fn stored_value<R: Serialize + ?Sized>(record: &R) -> Vec<u8> {
-    serde_json::to_vec(record).expect("records should serialize to JSON")
+    // Growing the buffer from a small size would copy a node's record four times.
+    let mut value = Vec::with_capacity((4 * size_of_val(record)).max(128));
+    serde_json::to_writer(&mut value, record).expect("records should serialize to JSON");
+    value
 }
