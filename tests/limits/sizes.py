@@ -120,6 +120,7 @@ def settings(admin):
 def read_large_policy(admin, request):
     """Sends the small requests whose cost depends on the stored policy, so that `check_steps` covers them."""
     assert (response := admin.send("PUT", *request)).status == 200, response.text
+    time.sleep(POLICY_RETENTION)
     acl = "/api/v2/tailnet/-/acl"
     for path in ["/api/v1/policy", "/api/v1/policy?sections=groups", "/api/v1/policy/history", acl, f"{acl}?details=true"]:
         assert (response := admin.send("GET", path, None)).status == 200, response.text

@@ -67,7 +67,8 @@ fn item<'t>(text: &'t str, from: usize, value: &ast::Value, depth: usize) -> Opt
         _ => return Some(whole),
     };
     let past_separator = |end: usize| end + gap(&text[end..]).len() + 1;
-    let (mut entries, mut from) = (Vec::new(), value.start() + 1);
+    // Most lists have one element, and would otherwise get room for four.
+    let (mut entries, mut from) = (Vec::with_capacity(members.len()), value.start() + 1);
     for (name, member) in members {
         entries.push(match name {
             Some(name) => Entry {
