@@ -217,8 +217,8 @@ fn check_users(document: &Document, state: &State, budget: &Budget) -> Result<Ve
             }
         }
         // `warn_about_namesakes` covers the names that someone else has taken.
-        let is_taken = policy_names::bound_user(state, name).is_some() && index.holders(name).next().is_some();
-        if index.resolve_name(name).is_none() && !is_taken {
+        let is_taken = || policy_names::bound_user(state, name).is_some() && index.holders(name).next().is_some();
+        if index.resolve_name(name).is_none() && !is_taken() {
             unknown.push((*offset, text.to_owned()));
         }
     }

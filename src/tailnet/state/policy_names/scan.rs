@@ -24,6 +24,10 @@ pub struct TooManyNames;
 
 /// Checks a text that is about to become the active policy. Call this before writing or rehearsing the command.
 pub fn check_count(policy: &str) -> Result<(), TooManyNames> {
+    // Each string starts with a quote, even in a comment, and has at most two names: with and without its ports.
+    if 2 * policy.bytes().filter(|byte| matches!(byte, b'"' | b'\'')).count() <= MAX_NAMES {
+        return Ok(());
+    }
     let names = Names::up_to(policy, MAX_NAMES);
     let other_spellings: usize = names.users.values().map(|spellings| spellings.len() - 1).sum();
     if names.key_count() + other_spellings > MAX_NAMES { Err(TooManyNames) } else { Ok(()) }
@@ -160,6 +164,13 @@ mod tests {
             assert!(check_count(&format!("{full} // \"{extra}\"")).is_err(), "{extra}");
         }
         assert_eq!(Names::up_to(&full, 10).key_count(), 11);
+    }
+
+    #[test]
+    fn limit_counts_both_names_of_a_string_with_one_quote() {
+        let comments = |count: usize| (0..count).map(|n| format!("// \"u{n}@:22\n")).collect::<Vec<_>>().concat();
+        assert!(check_count(&comments(MAX_NAMES / 2)).is_ok());
+        assert!(check_count(&comments(MAX_NAMES / 2 + 1)).is_err());
     }
 
     #[test]
