@@ -4,6 +4,7 @@
 //! a typo next to a secret. Parsers avoid quoting such content. As a second line of defense, every error of the API and
 //! the CLI passes through [`scrub`].
 
+use memchr::{memchr2, memchr2_iter, memrchr2};
 use quorumscale_config::settings::REDACTED;
 use serde_json::Value;
 use std::fmt::Display;
@@ -92,15 +93,30 @@ pub fn map_quoted(message: &str, replace: impl Fn(&str) -> String) -> String {
 
 /// Returns true if text has a private key in the format of WireGuard, PEM or Tailscale at the start of a line.
 pub fn has_private_key(text: &str) -> bool {
-    text.split(['\n', '\r']).any(|line| {
-        let line = line.trim_start_matches(['\u{feff}', '#', ';', ' ', '\t']).to_ascii_lowercase();
-        let is_assigned = |(name, value): (&str, &str)| {
-            matches!(name.trim(), "privatekey" | "presharedkey") && !value.trim().is_empty()
-        };
-        line.split_once('=').is_some_and(is_assigned)
-            || line.starts_with("privkey:")
-            || line.starts_with("-----begin") && line.contains("private key")
+    // Every format has the word "key", so only the lines with that word are parsed. A policy has thousands of others.
+    let (bytes, mut end) = (text.as_bytes(), 0);
+    memchr2_iter(b'k', b'K', bytes).any(|at| {
+        if at < end || !matches!(bytes[at..], [_, b'e' | b'E', b'y' | b'Y', ..]) {
+            return false;
+        }
+        let start = memrchr2(b'\n', b'\r', &bytes[..at]).map_or(0, |previous| previous + 1);
+        end = memchr2(b'\n', b'\r', &bytes[at..]).map_or(bytes.len(), |length| at + length);
+        starts_private_key(&text[start..end])
     })
+}
+
+fn starts_private_key(line: &str) -> bool {
+    let line = line.trim_start_matches(['\u{feff}', '#', ';', ' ', '\t']);
+    // A whole policy can be on one line.
+    if !line.trim_start().starts_with(['p', 'P', '-']) {
+        return false;
+    }
+    let line = line.to_ascii_lowercase();
+    let is_assigned =
+        |(name, value): (&str, &str)| matches!(name.trim(), "privatekey" | "presharedkey") && !value.trim().is_empty();
+    line.split_once('=').is_some_and(is_assigned)
+        || line.starts_with("privkey:")
+        || line.starts_with("-----begin") && line.contains("private key")
 }
 
 /// Returns true if text has the form of a WireGuard key. Public and private keys look the same.
@@ -220,6 +236,12 @@ mod tests {
         for text in ["[Interface]\r privatekey=a", "# PresharedKey = a", "privkey:00", "x\n-----BEGIN PRIVATE KEY-----"]
         {
             assert!(has_private_key(text), "{text}");
+        }
+        for text in ["key key\rké\n\u{feff};\u{a0}PRIVATEKEY\u{a0}= é\nk", "PublicKey = a\r\nPrivKey:"] {
+            assert!(has_private_key(text), "{text}");
+        }
+        for text in ["ke", "PrivateKey =\na", "-----BEGIN\rPRIVATE KEY", "key privkey:00", "\u{a0}privkey:00"] {
+            assert!(!has_private_key(text), "{text}");
         }
         for text in ["PresharedKey =", "-----BEGIN CERTIFICATE-----", "{\n\"app\": \"PrivateKey = a\"}"] {
             assert!(!has_private_key(text), "{text}");
