@@ -55,3 +55,28 @@ async fn person_and_group_pages_download_the_policy_once() {
         assert!(bytes < size / 2, "{page} loaded {bytes} bytes for a new version");
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn lists_download_summaries_of_audit_entries() {
+    let cluster = Cluster::start(1).await;
+    let names: Vec<String> = (1..=30).map(|n| format!("user{n}")).collect();
+    for name in &names {
+        cluster.create_user(1, name);
+    }
+    let members: Vec<String> = names.iter().map(|name| format!("{name}@")).collect();
+    for version in 1..=10 {
+        cluster.set_policy(1, &format!(r#"{{"groups": {{"group:v{version}": {members:?}}}}}"#));
+    }
+    let browser = signed_in(&cluster, 1, "admin").await;
+    let sizes = "performance.getEntriesByType('resource')
+        .filter(({name}) => name.includes('/api/v1/audit')).map((it) => it.decodedBodySize)";
+    for page in ["#/users/1", "#/audit?resource=user:1"] {
+        browser.run("performance.clearResourceTimings(); return true").await;
+        open_page(&browser, page).await;
+        browser.shows("added group:v10", PAGE_TIMEOUT).await;
+        let bytes = browser.run(&format!("return Math.max(0, ...{sizes})")).await.as_u64().expect("a number");
+        assert!((1..15_000).contains(&bytes), "{page} loaded {bytes} bytes of entries");
+    }
+    browser.press("Details of entry").await;
+    browser.shows("user30 · Policy groups", PAGE_TIMEOUT).await;
+}

@@ -1,14 +1,13 @@
 //! An audit log entry with its typed fields, so that clients don't have to parse its text.
 
 use super::render_record;
+use super::summary::{AuditSummary, mentioned, shorten};
 use super::wording::AuditWording;
 use crate::types;
 use quorumscale_admin::history::acting_user;
 use quorumscale_log_stream::entry::FieldChange;
 use quorumscale_state::wording::Wording;
-use quorumscale_state::{
-    AuditAuthor, AuditChange, AuditRecord, AuditTarget, AuditValue, Expiry, NodeId, State, UserId,
-};
+use quorumscale_state::{AuditAuthor, AuditRecord, AuditTarget, AuditValue, Expiry, NodeId, State, UserId};
 use quorumscale_util::redact;
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -43,6 +42,9 @@ pub(super) struct AuditEntry {
     /// The current names of the users and nodes in `changes`, by `user:ID` or `node:ID`. Deleted ones are absent.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     names: BTreeMap<String, String>,
+    /// Replaces `changes` if the request has `summary=true`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    summary: Option<AuditSummary>,
 }
 
 /// The kind of caller that made a change.
@@ -97,6 +99,7 @@ impl AuditEntry {
         let author = facts.as_ref().map(|facts| Author::of(&facts.author));
         let wording = Wording::of(record, facts.as_ref());
         let facts = facts.unwrap_or_default();
+        let changes = FieldChange::list(facts.changes);
         Self {
             record: render_record(record),
             description: wording.description(),
@@ -110,9 +113,29 @@ impl AuditEntry {
                 Expiry::At(time) => time.to_string(),
             }),
             values: facts.values.map(|values| values.0.into_iter().map(|(name, value)| (name, value.into())).collect()),
-            names: facts.changes.iter().flat_map(mentioned).filter_map(|target| with_name(view, &target)).collect(),
-            changes: FieldChange::list(facts.changes),
+            names: changes.iter().flat_map(mentioned).filter_map(|it| with_name(view, &user_or_node(&it)?)).collect(),
+            changes,
+            summary: None,
         }
+    }
+
+    /// Reduces the entry to the part that the history of `focus` shows.
+    pub(super) fn summarized(mut self, focus: &str) -> Self {
+        let changes = std::mem::take(&mut self.changes);
+        let summary = AuditSummary::of(&self.record.action, &changes, self.wording.covers.take(), focus);
+        let targets: Vec<String> = summary.changes.iter().flat_map(mentioned).collect();
+        self.names.retain(|target, _| targets.contains(target));
+        self.summary = Some(summary);
+        self.wording.shorten();
+        for text in [&mut self.record.subject, &mut self.record.detail, &mut self.description] {
+            shorten(text);
+        }
+        for value in self.values.iter_mut().flat_map(|values| values.values_mut()) {
+            if let Mention::Text(text) = value {
+                shorten(text);
+            }
+        }
+        self
     }
 }
 
@@ -131,15 +154,12 @@ impl Author {
     }
 }
 
-/// Returns the target of a change, and the users or nodes whose IDs are its values.
-fn mentioned(change: &AuditChange) -> Vec<AuditTarget> {
-    let ids = [&change.before, &change.after].into_iter().filter_map(|value| value.as_str()?.parse::<u64>().ok());
-    let values = ids.filter_map(|id| match change.field.as_str() {
-        "creator" | "user" => Some(AuditTarget::User(UserId(id))),
-        "node" => Some(AuditTarget::Node(NodeId(id))),
+fn user_or_node(target: &str) -> Option<AuditTarget> {
+    match target.split_once(':')? {
+        ("user", id) => Some(AuditTarget::User(UserId(id.parse().ok()?))),
+        ("node", id) => Some(AuditTarget::Node(NodeId(id.parse().ok()?))),
         _ => None,
-    });
-    values.chain([change.target.clone()]).collect()
+    }
 }
 
 /// Returns the current names of an entry's actor and resource. Each is empty unless it is an existing user or node.

@@ -1,6 +1,7 @@
 //! The audit log.
 
 mod entry;
+mod summary;
 mod wording;
 
 use crate::rest::json::Json;
@@ -58,6 +59,8 @@ struct AuditQuery {
     /// The maximum number of entries, from 1 to 1000. The default is 100.
     #[schemars(with = "formats::Limit")]
     limit: String,
+    /// Shortens long text, and returns each entry's `summary` instead of its `changes`.
+    summary: bool,
 }
 
 /// Audit log entries. The response confirms `q` and `resource`, which the CLI of 0.5.0 checks.
@@ -100,6 +103,8 @@ struct Filter {
     until: Option<Time>,
     before: Option<u64>,
     limit: usize,
+    /// If summaries were requested, the resource whose changes they prefer. It can be empty.
+    summary_focus: Option<String>,
 }
 
 impl Filter {
@@ -123,6 +128,7 @@ impl Filter {
             until: time("until", &query.until)?,
             before: if query.before.is_empty() { None } else { Some(id("invalid record id", &query.before)?) },
             limit: page_size(&query.limit)?,
+            summary_focus: query.summary.then(|| query.resource.clone()),
         })
     }
 
@@ -139,7 +145,11 @@ impl Filter {
             let record = view.audit_entry(&record);
             self.matches(view, &record).then(|| AuditEntry::of(view, &record))
         });
-        matching.take(self.limit).collect()
+        let as_requested = |entry: AuditEntry| match &self.summary_focus {
+            Some(focus) => entry.summarized(focus),
+            None => entry,
+        };
+        matching.take(self.limit).map(as_requested).collect()
     }
 
     fn matches(&self, view: &State, record: &AuditRecord) -> bool {

@@ -1,5 +1,6 @@
 //! The sentence of an audit log entry in parts, so that the console can link names and show local times.
 
+use super::summary::shorten;
 use quorumscale_state::AuditValue;
 use quorumscale_state::wording::{Attribution, Part, Wording};
 use schemars::JsonSchema;
@@ -19,7 +20,7 @@ pub(super) struct AuditWording {
     actor_filter: String,
     /// The position in `changes` of a change that the sentence describes fully.
     #[serde(skip_serializing_if = "Option::is_none")]
-    covers: Option<usize>,
+    pub(super) covers: Option<usize>,
 }
 
 /// A piece of a sentence.
@@ -41,6 +42,12 @@ enum AuditPartKind {
     Subject,
     Value,
     Time,
+}
+
+impl AuditWording {
+    pub(super) fn shorten(&mut self) {
+        self.sentence.iter_mut().chain(&mut self.note).for_each(|part| shorten(&mut part.text));
+    }
 }
 
 impl From<Wording> for AuditWording {

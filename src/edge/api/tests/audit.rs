@@ -138,6 +138,34 @@ async fn entries_are_worded_from_their_values() {
 }
 
 #[tokio::test]
+async fn summaries_are_small_and_count_the_other_changes() {
+    let world = World::new();
+    let mut members = Vec::new();
+    for number in 1..=50 {
+        world.user(&format!("user{number}")).await;
+        members.push(format!("user{number}@"));
+    }
+    world.ok("PUT", "/policy", json!({"policy": "{}"})).await;
+    world.ok("PUT", "/policy", json!({"policy": json!({"groups": {"group:all": members}}).to_string()})).await;
+    let last = async |query: &str| world.ok("GET", &format!("/audit?limit=1&{query}"), Value::Null).await;
+    let complete = last("").await["records"][0].take();
+    assert!(complete["changes"].as_array().unwrap().len() > 50 && complete.get("summary").is_none(), "{complete}");
+
+    let entry = last("summary=true").await["records"][0].take();
+    assert!(entry.get("changes").is_none() && entry.to_string().len() < 2000, "{entry}");
+    assert_eq!(entry["summary"]["changes"].as_array().unwrap().len(), 4);
+    assert_eq!(entry["summary"]["moreChanges"], 47, "the section and 50 users changed");
+    assert_eq!(entry["description"], complete["description"]);
+
+    let entry = last("summary=true&resource=user:50").await["records"][0].take();
+    let joined = json!({"target": "user:50", "field": "policyGroups", "before": [], "after": ["group:all"]});
+    assert_eq!(entry["summary"], json!({"changes": [joined], "moreChanges": 0, "recordedNames": {}}));
+    assert_eq!(entry["names"], json!({"user:50": "user50"}));
+    let next = entry["id"].as_str().unwrap().parse::<u64>().unwrap() + 1;
+    assert_eq!(last(&format!("before={next}")).await["records"][0], complete);
+}
+
+#[tokio::test]
 async fn entries_are_sorted_and_filtered() {
     let world = World::new();
     for name in ["alice", "bob", "carol"] {

@@ -292,6 +292,7 @@ export interface components {
       renamedActor?: string;
       resource?: components["schemas"]["AuditResource"];
       subject: string;
+      summary?: components["schemas"]["AuditSummary"];
       time: string;
       values?: {
         [key: string]: components["schemas"]["AuditValue"];
@@ -321,6 +322,13 @@ export interface components {
     AuditResource: {
       name?: string;
       target: string;
+    };
+    AuditSummary: {
+      changes: components["schemas"]["FieldChange"][];
+      moreChanges: number;
+      recordedNames: {
+        [key: string]: string;
+      };
     };
     AuditValue:
       | string

@@ -2,7 +2,7 @@
 
 import { h } from "../../ui/dom.js";
 import { localTime, targetLink } from "./links.js";
-import { shorten, wordingOf } from "./sentence.js";
+import { shorten } from "./sentence.js";
 
 /** @typedef {import("../../types").AuditRecord} AuditRecord */
 /** @typedef {import("../../types").Children} Children */
@@ -35,15 +35,14 @@ const POSSESSION = /^has[A-Z]/;
 
 const TIMES = ["endDate", "expiry", "revoked"];
 
-/** The actions that create or remove a whole record, or whose sentence already has the values. */
-const SUMMARIZED =
-  /\.(create|delete|invite|owner|restore|uninvite|wireguard)$|^(addresses|console|dns|invitation|login)\.|^service\.rename$/;
-
 /** The end of a list or an item that the server truncated. */
 const TRUNCATED = "…";
 
 /** The number of a list's added or removed items to show outside an entry's details. */
 const MAX_ITEMS = 12;
+
+/** The number of changes to list for an entry without a summary. */
+const MAX_CHANGES = 4;
 
 /** @param {unknown} value */
 const isBlank = (value) => value === null || value === "" || (typeof value === "object" && !Object.keys(value).length);
@@ -55,19 +54,18 @@ const isBlank = (value) => value === null || value === "" || (typeof value === "
 const isObject = (value) => typeof value === "object" && value !== null && !Array.isArray(value);
 
 /**
- * Returns the changes to list below an entry's sentence.
+ * Returns the changes to list below an entry's sentence, and the number of others. During an upgrade, an older replica
+ * responds without a summary, so the first changes are listed.
  * @param {AuditRecord} record
  * @param {string | null} [focus] The target whose history is shown. Its changes replace those of other targets.
+ * @returns {{ changes: Change[], moreChanges: number }}
  */
-export function notableChanges(record, focus) {
-  const covered = record.changes?.[wordingOf(record).covers ?? -1];
-  const all = allChanges(record).filter(({ target, field }) => target !== "policy" || field !== "version");
+export function summaryOf(record, focus) {
+  if (record.summary) return record.summary;
+  const all = allChanges(record);
   const own = all.filter(({ target }) => target === focus);
-  // A user can get access as soon as they are created.
-  const grantsAccess = (/** @type {Change} */ { target, field, after }) =>
-    target.startsWith("user:") && ["groups", "role"].includes(field) && after !== null && after !== "member";
-  const isSummarized = SUMMARIZED.test(record.action);
-  return (own.length ? own : all).filter((change) => change !== covered && (!isSummarized || grantsAccess(change)));
+  const changes = own.length ? own : all;
+  return { changes: changes.slice(0, MAX_CHANGES), moreChanges: Math.max(changes.length - MAX_CHANGES, 0) };
 }
 
 /**

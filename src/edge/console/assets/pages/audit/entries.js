@@ -6,7 +6,7 @@ import { button } from "../../ui/buttons.js";
 import { h, show } from "../../ui/dom.js";
 import { errorText } from "../../ui/format.js";
 import { callout, emptyState } from "../../ui/layout.js";
-import { apiFilters, fetchEntries, filterBar, hasFilters } from "./filters.js";
+import { apiFilters, fetchSummaries, filterBar, hasFilters } from "./filters.js";
 import { wordingOf } from "./sentence.js";
 import { timeline } from "./timeline.js";
 
@@ -54,7 +54,7 @@ export async function entries(app) {
 
 async function fetchPage() {
   // The extra entry shows whether there is another page.
-  const records = await fetchEntries(apiFilters(), PAGE_SIZE + 1, query().get("before"));
+  const records = await fetchSummaries(apiFilters(), PAGE_SIZE + 1, query().get("before"));
   return { records: records.slice(0, PAGE_SIZE), next: records[PAGE_SIZE] && records[PAGE_SIZE - 1]?.id };
 }
 

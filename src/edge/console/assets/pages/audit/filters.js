@@ -41,6 +41,25 @@ export async function fetchEntries(filters, limit, before) {
 }
 
 /**
+ * Returns the newest matching entries, with only the details that a list shows.
+ * @param {Record<string, string>} filters
+ * @param {number} limit
+ * @param {string | null} [before]
+ */
+export const fetchSummaries = (filters, limit, before) => fetchEntries({ ...filters, summary: "true" }, limit, before);
+
+/**
+ * Returns a listed entry with all of its text and changes.
+ * @param {import("../../types").AuditRecord} listed
+ */
+export async function completeEntry(listed) {
+  if (!listed.summary) return listed;
+  const [record] = await fetchEntries({}, 1, String(BigInt(listed.id) + 1n));
+  if (record?.id !== listed.id) throw new Error(`Entry ${listed.id} is no longer in the audit log. Reload the page.`);
+  return record;
+}
+
+/**
  * @param {string} day
  * @param {number} daysLater
  */

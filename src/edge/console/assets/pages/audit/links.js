@@ -58,12 +58,13 @@ export function valueLink({ kind, text, target }) {
  * @param {AuditRecord} record
  * @param {string} target
  */
-export function targetLink({ names, changes }, target) {
+export function targetLink({ names, changes, summary }, target) {
   const name = names?.[target];
   if (name) return link(name, pageOf(target));
   const [kind = "", id] = target.split(":");
   const change = changes?.find((other) => other.target === target && other.field === "name");
-  return link(String(change?.after ?? change?.before ?? (kind === "svc" ? target : `${KINDS[kind] ?? kind} ${id}`)));
+  const recorded = summary?.recordedNames[target] ?? change?.after ?? change?.before;
+  return link(String(recorded ?? (kind === "svc" ? target : `${KINDS[kind] ?? kind} ${id}`)));
 }
 
 /** @param {string} text */

@@ -6,16 +6,14 @@ import { h } from "../../ui/dom.js";
 import { count } from "../../ui/format.js";
 import { icon } from "../../ui/icons.js";
 import { definitions } from "../../ui/layout.js";
-import { allChanges, changeList, notableChanges } from "./changes.js";
+import { allChanges, changeList, summaryOf } from "./changes.js";
+import { completeEntry } from "./filters.js";
 import { auditIcon, auditNote, auditSentence, wordingOf } from "./sentence.js";
 
 /** @typedef {import("../../types").AuditRecord} AuditRecord */
 
 const DAY = new Intl.DateTimeFormat("en", { dateStyle: "full" });
 const CLOCK = new Intl.DateTimeFormat("en", { timeStyle: "medium" });
-
-/** The number of changes to list below a sentence. */
-const MAX_CHANGES = 4;
 
 /**
  * @param {AuditRecord[]} records
@@ -39,8 +37,7 @@ export function timeline(records, focus) {
  * @param {string | null} [focus]
  */
 function entry(record, focus) {
-  const changes = notableChanges(record, focus);
-  const omitted = changes.length - MAX_CHANGES;
+  const { changes, moreChanges } = summaryOf(record, focus);
   const note = auditNote(record);
   const isRemoval = /\.(delete|remove|reject|revoke|disable|unapprove)/.test(record.action);
   return h(
@@ -52,8 +49,8 @@ function entry(record, focus) {
       { class: "audit-text" },
       auditSentence(record),
       note && h("div", { class: "audit-note" }, note),
-      changeList(record, changes.slice(0, MAX_CHANGES)),
-      omitted > 0 && button(count(omitted, "more change"), () => showDetails(record), { class: "ghost small" }),
+      changeList(record, changes),
+      moreChanges > 0 && button(count(moreChanges, "more change"), () => showDetails(record), { class: "ghost small" }),
     ),
     h(
       "div",
@@ -67,9 +64,12 @@ function entry(record, focus) {
 
 /**
  * Shows an entry as it is stored, with all of its changes.
- * @param {AuditRecord} record
+ * @param {AuditRecord} listed
  */
-function showDetails(record) {
+async function showDetails(listed) {
+  const page = location.hash;
+  const record = await completeEntry(listed);
+  if (location.hash !== page) return undefined;
   const { id, time, by, from, action, subject, detail } = record;
   const changes = changeList(record, allChanges(record), true);
   return dialog(`Audit log entry ${id}`, (close) => [

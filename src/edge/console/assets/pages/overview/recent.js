@@ -28,7 +28,7 @@ export function recentEvents() {
   /** @param {ClusterEvents} events */
   const refresh = async (events) => {
     const sequence = (requested += 1);
-    const audit = await get(`/audit?limit=${RECENT_EVENTS}`).catch(() => null);
+    const audit = await get(`/audit?limit=${RECENT_EVENTS}&summary=true`).catch(() => null);
     if (sequence < drawn) return;
     drawn = sequence;
     redraw(

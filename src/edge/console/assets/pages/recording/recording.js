@@ -38,7 +38,7 @@ export default async function recordingPage(app) {
     const status = await get("/session-recording");
     if (status.failures.length === 0) return { ...status, failures: [] };
     // Only the audit log's own entries have the values for their sentences.
-    const { records } = await get(`/audit?action=recording.&limit=${status.failures.length}`);
+    const { records } = await get(`/audit?action=recording.&limit=${status.failures.length}&summary=true`);
     return { ...status, failures: records };
   };
   await follow(app, load, (status) => show(container, content(status)), RELOAD_INTERVAL)();

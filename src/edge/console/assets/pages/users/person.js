@@ -10,7 +10,7 @@ import { count, date } from "../../ui/format.js";
 import { card, definitions, pageHeader, section } from "../../ui/layout.js";
 import { menu } from "../../ui/menu.js";
 import { pagedTable } from "../../ui/table.js";
-import { fetchEntries } from "../audit/filters.js";
+import { fetchSummaries } from "../audit/filters.js";
 import { timeline } from "../audit/timeline.js";
 import { machineTable } from "../machines/summary.js";
 import { PolicyCopy } from "../policy/active.js";
@@ -41,7 +41,7 @@ async function load(app, id, active, sources) {
     get(`/machines?userId=${id}&limit=${LIMIT}`),
     app.session.role === "admin" ? get(`/user/${id}/assets`) : null,
     active.refresh(),
-    fetchEntries({ resource: `user:${id}` }, LIMIT, null),
+    fetchSummaries({ resource: `user:${id}` }, LIMIT),
     loadMeanings(),
     hasApps() ? get(`/user/${id}/apps`) : null,
   ]);
