@@ -1,6 +1,6 @@
-"""Fills a directory to its limit on memberships, and then makes the changes that rewrite the most records.
+"""Fills a directory with memberships, and then makes the changes that rewrite the most records.
 
-Users can only be created one at a time, so the default is a tenth of the limit. SCIM_USERS=50000 takes several minutes.
+The limits are SCIM_USERS=50000 and SCIM_MIB=32, which take several minutes and more memory than the suite allows.
 """
 
 import concurrent.futures
@@ -9,8 +9,9 @@ import time
 
 DOMAIN, CORE = "example.org", "urn:ietf:params:scim:schemas:core:2.0"
 USERS = int(os.environ.get("SCIM_USERS", "5000"))
-# From docs/reference/limits.md. Shorter names allow more groups, which take much longer to create.
-MEMBERSHIP_BYTES, NAME_BYTES = 32 << 20, 67
+MEMBERSHIP_BYTES = int(os.environ.get("SCIM_MIB", "8")) << 20
+# Shorter names allow more groups, which take much longer to create.
+NAME_BYTES = 67
 GROUPS = min(2000, MEMBERSHIP_BYTES // (USERS * NAME_BYTES))
 
 

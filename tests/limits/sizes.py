@@ -1,6 +1,6 @@
 """Generates requests from the OpenAPI documents and the settings catalog. Each string, list and map is sent at a tenth of
 its limit, at the limit and past it, by each kind of caller who may use the operation. clients.py covers
-the requests of clients, and scim.py the changes to a full directory.
+the requests of clients, and scim.py the changes to a large directory.
 
 The suite fails if a field has no limit, if a request past a limit is accepted, if ten times the size costs much more than
 ten times the CPU time or memory, if one step keeps other work waiting, or if the replica exceeds its memory cap.
