@@ -124,6 +124,8 @@ impl Stall {
                 state.released = Some(index);
             }
         });
+        // `watch` may have just looked for a released entry, and stops polling when it finds none waiting.
+        self.wake.notify_one();
     }
 }
 
@@ -219,4 +221,19 @@ pub fn watch(cluster: Cluster) -> BoxFuture<'static, ()> {
             }
         }
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use futures::FutureExt;
+
+    #[test]
+    fn release_wakes_the_task_that_purges() {
+        let stall = Stall::default();
+        let entry = FailedEntry { index: 14, kind: "CreateUser", since: Instant::now() };
+        stall.state.send_modify(|state| state.entry = Some(entry));
+        stall.release(14);
+        assert!(stall.wake.notified().now_or_never().is_some());
+    }
 }
