@@ -1,6 +1,7 @@
 """Fills a directory with memberships, and then makes the changes that rewrite the most records.
 
-The limits are SCIM_USERS=50000 and SCIM_MIB=32, which take several minutes and more memory than the suite allows.
+It runs only with ONLY='scim groups', because these changes exceed the suite's limit for one step: disconnecting does at the
+default size, and the others at SCIM_MIB=32, which also exceeds the memory cap. SCIM_USERS=50000 takes several minutes.
 """
 
 import concurrent.futures

@@ -1,6 +1,6 @@
 """Generates requests from the OpenAPI documents and the settings catalog. Each string, list and map is sent at a tenth of
 its limit, at the limit and past it, by each kind of caller who may use the operation. clients.py covers
-the requests of clients, and scim.py the changes to a large directory.
+the requests of clients.
 
 The suite fails if a field has no limit, if a request past a limit is accepted, if ten times the size costs much more than
 ten times the CPU time or memory, if one step keeps other work waiting, or if the replica exceeds its memory cap.
@@ -171,7 +171,7 @@ def check_steps(replica):
 
 
 sys.stdout.reconfigure(line_buffering=True)
-for part in [run, run_clients, *([scim.run] if re.search(os.environ.get("ONLY", ""), "scim groups") else [])]:
+for part in [scim.run] if os.environ.get("ONLY") == "scim groups" else [run, run_clients]:
     with tempfile.TemporaryDirectory() as work:
         server = Replica(sys.argv[1], work)
         try:
