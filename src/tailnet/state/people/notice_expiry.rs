@@ -205,7 +205,7 @@ fn cleared_rows(txn: &Transaction) -> BTreeSet<String> {
         let remaining = assets::select_by_id(txn, None, &|id: &AssetId| deleted.contains(&id.row()));
         cleared.extend(remaining.iter().map(|asset| asset.id.row()));
     }
-    // A user who left before the upgrade can return without any write to the issuances.
+    // Restoring the rights of a user who left before the upgrade does not change any issuance record.
     let has_returned = |user: &UserId| {
         let (old, new) = suspension::rights(txn, *user);
         new > old
