@@ -20,7 +20,7 @@ pub(super) fn at_login(claims: &Claims, rules: &Oidc) -> Result<UserAccess, Acce
     if !fits(&groups) {
         return Err(AccessDenied::TooManyGroups(groups.len()));
     }
-    Ok(UserAccess { groups, role, disabled: false })
+    Ok(UserAccess { groups: groups.into_iter().collect(), role, disabled: false })
 }
 
 /// Returns a user's access after a refresh. Stored values stand in for missing claims.
@@ -43,7 +43,7 @@ pub(super) fn at_refresh(claims: &Claims, rules: &Oidc, user: &User) -> UserAcce
         );
         groups.retain(|group| user.access.groups.contains(group));
     }
-    UserAccess { groups, role, disabled: false }
+    UserAccess { groups: groups.into_iter().collect(), role, disabled: false }
 }
 
 /// Returns the access that the provider last gave a user. Writing back a higher role that an admin has assigned would

@@ -172,6 +172,7 @@ pub use user::User;
 pub use user::access::{GracePeriod, RefreshToken, UserAccess};
 pub use user::allow_lists::{self, AllowLists, ProviderLists};
 pub use user::confirmation::{self, Lapse};
+pub use user::groups::UserGroups;
 pub use user::provider::ProviderUser;
 pub use user::provider_registry::ProviderReport;
 pub use view::{Applied, Row, State};

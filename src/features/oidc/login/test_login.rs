@@ -55,7 +55,7 @@ impl Oidc {
             ("Email", claims.email),
             ("Email verified", claims.email_verified.map(|verified| verified.to_string()).unwrap_or_default()),
             ("Groups", list(claims.groups.unwrap_or_default())),
-            ("Groups in policies", list(access.unwrap_or_default().groups)),
+            ("Groups in policies", list(access.unwrap_or_default().groups.iter().cloned().collect())),
             ("Refresh token", if refresh_token.is_empty() { "" } else { "received" }.into()),
         ]))
     }

@@ -104,8 +104,8 @@ fn member_changes(txn: &Transaction, id: UserId) -> Vec<AuditChange> {
     };
     let [before, after] = [old, new].map(audit::fields::user_without_groups);
     let mut changes = if before == after { Vec::new() } else { differences(&target, &json!(before), &json!(after)) };
-    let changed = old.access.groups.symmetric_difference(&new.access.groups).map(String::as_str);
-    let (left, joined): (Vec<&str>, Vec<&str>) = changed.partition(|group| old.access.groups.contains(*group));
+    let left: Vec<&str> = old.access.groups.difference(&new.access.groups).map(String::as_str).collect();
+    let joined: Vec<&str> = new.access.groups.difference(&old.access.groups).map(String::as_str).collect();
     if left.len() + joined.len() > 0 {
         changes.push(AuditChange { target, field: "scimGroups".into(), before: left.into(), after: joined.into() });
     }

@@ -41,7 +41,7 @@ pub(crate) fn user_and_tags(owner: &Owner) -> (Option<String>, Option<&std::coll
 
 pub(crate) fn user(user: &User) -> Value {
     let mut fields = json!(user_without_groups(user));
-    fields["groups"] = json!(user.access.groups);
+    fields["groups"] = user.access.groups.iter().map(String::as_str).collect();
     fields
 }
 

@@ -55,6 +55,7 @@ pub use guests::is_guest;
 use crate::apply::{Edited, Transaction};
 use crate::index::Indexes;
 use crate::table::{People, UserApproval, Users};
+use crate::user::groups::GroupName;
 use crate::webhook::alert;
 use crate::{Alert, AlertKind, ApiKeyId, AuditTarget, Command, Done, Refused, Role, State, Time, User, UserId, audit};
 use serde::{Deserialize, Serialize};
@@ -233,7 +234,8 @@ fn update_groups(txn: &mut Transaction, ids: &[UserId]) {
     for &id in ids {
         let Ok(mut user) = find(txn, id) else { continue };
         user.access.groups.retain(|group| !is_assigned_group(group));
-        user.access.groups.extend(access::granted_groups(txn, id).chain(provisioned.remove(&id).unwrap_or_default()));
+        let granted = access::granted_groups(txn, id).map(GroupName::new);
+        user.access.groups.add_all(granted.chain(provisioned.remove(&id).unwrap_or_default()));
         txn.put::<Users>(id, user);
     }
 }

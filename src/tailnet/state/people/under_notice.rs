@@ -409,7 +409,7 @@ fn user_gains_access(txn: &Transaction, id: UserId) -> bool {
     };
     let old_identity = txn.record_before::<DirectoryUsers>(&id).map(|record| identity(&record));
     old.is_disabled()
-        || !new.access.groups.is_subset(&old.access.groups)
+        || new.access.groups.difference(&old.access.groups).next().is_some()
         || before.is_guest && !after.is_guest
         || old.provider_id != new.provider_id
         || [&new.name, &new.email].iter().any(|label| label.contains('@') && !old.has_label(label))

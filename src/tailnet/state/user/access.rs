@@ -3,16 +3,15 @@
 use crate::apply::Transaction;
 use crate::people::{accounts, issuance, person};
 use crate::table::Users;
-use crate::{Credential, Issuer, Node, Owner, Refused, Role, State, Time, User, UserConflict, UserId};
+use crate::{Credential, Issuer, Node, Owner, Refused, Role, State, Time, User, UserConflict, UserGroups, UserId};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// A user's groups, role and status.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UserAccess {
     /// The groups at the identity provider, as policies name them: `group:NAME@PROVIDER`.
-    pub groups: BTreeSet<String>,
+    pub groups: UserGroups,
     pub role: Role,
     /// Whether the identity provider has rejected the user, or no longer confirms them. If so, they have no access.
     pub disabled: bool,

@@ -47,7 +47,7 @@ fn access_change(txn: &Transaction, user: UserId, requested: &UserAccess) -> Opt
     let event = if access.disabled {
         AuditEvent::new("user.disable", subject, "the identity provider no longer confirms them")
     } else {
-        let detail = format!("role {} {}", access.role.name(), joined(&access.groups));
+        let detail = format!("role {} {}", access.role.name(), joined(&access.groups.iter().collect()));
         AuditEvent::new("user.access", subject, detail.trim_end())
     };
     // Role and status changes come from the identity provider, so the user must not be able to evict them.

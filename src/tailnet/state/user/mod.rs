@@ -4,6 +4,7 @@ pub(crate) mod access;
 pub mod allow_lists;
 pub(crate) mod audit;
 pub mod confirmation;
+pub(crate) mod groups;
 pub(crate) mod provider;
 pub(crate) mod provider_registry;
 

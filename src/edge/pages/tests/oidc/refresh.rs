@@ -82,7 +82,7 @@ impl World {
 
     fn access(&self, subject: &str) -> (Role, Vec<String>) {
         let access = self.user(subject).unwrap().access.clone();
-        (access.role, access.groups.into_iter().collect())
+        (access.role, access.groups.iter().cloned().collect())
     }
 
     fn warnings(&self) -> String {

@@ -4,6 +4,7 @@ use super::{DirectoryGroup, Revision, groups, stored, users};
 use crate::apply::{Edited, Transaction};
 use crate::people::{access, find, update_groups};
 use crate::table::{DirectoryGroups, DirectoryUsers, Users};
+use crate::user::groups::GroupName;
 use crate::{Done, Limit, Refused, State};
 use std::collections::BTreeSet;
 
@@ -76,19 +77,15 @@ fn update_members(txn: &mut Transaction, domain: &str, members: &BTreeSet<u64>, 
         let stored = txn.tables.directory_groups.values();
         let all: Vec<_> =
             stored.filter(|group| group.domain == domain && group.policy_name() == name).cloned().collect();
-        (name, all)
+        (GroupName::new(name), all)
     };
     let names: Vec<_> = names.into_iter().map(with_groups).collect();
     for (id, member) in affected {
         let Ok(mut user) = find(txn, id) else { continue };
         for (name, all) in &names {
-            if all.iter().any(|group| group.content.contains(&member))
-                || access::granted_groups(txn, id).any(|granted| granted == *name)
-            {
-                user.access.groups.insert(name.clone());
-            } else {
-                user.access.groups.remove(name);
-            }
+            let is_member = all.iter().any(|group| group.content.contains(&member))
+                || access::granted_groups(txn, id).any(|granted| granted == *name.text());
+            user.access.groups.set(name, is_member);
         }
         txn.put::<Users>(id, user);
     }

@@ -14,6 +14,7 @@ pub(super) use user_edits::{detach, forget, keep_disabled};
 use super::{addresses, assets, identity, issuance, suspension};
 use crate::apply::{Edited, Transaction};
 use crate::table::{Directories, DirectoryGroups};
+use crate::user::groups::GroupName;
 use crate::{Done, Limit, Missing, Refused, SecretHash, State, Time, UserConflict, UserId};
 use serde::{Deserialize, Serialize};
 use smol_str::SmolStr;
@@ -182,10 +183,10 @@ fn groups_with<'s>(state: &'s State, ids: &[UserId]) -> impl Iterator<Item = (&'
 }
 
 /// Returns the names of the users' groups.
-pub(super) fn groups_of(state: &State, ids: &[UserId]) -> BTreeMap<UserId, Vec<String>> {
+pub(super) fn groups_of(state: &State, ids: &[UserId]) -> BTreeMap<UserId, Vec<GroupName>> {
     let mut names = BTreeMap::<_, Vec<_>>::new();
     for (group, members) in groups_with(state, ids) {
-        let name = group.policy_name();
+        let name = GroupName::new(group.policy_name());
         members.into_iter().for_each(|(_, id)| names.entry(id).or_default().push(name.clone()));
     }
     names

@@ -166,7 +166,7 @@ fn users_of_a_replaced_provider_have_a_day_to_be_moved() {
 fn narrowed_list_excludes_users_who_satisfied_the_previous_one() {
     let mut world = World::new();
     let (id, unknown) = (carol(&mut world), log_in(&mut world, "2", "dave", "dave@example.com").id);
-    let access = UserAccess { groups: only("group:staff@oidc"), ..UserAccess::default() };
+    let access = UserAccess { groups: ["group:staff@oidc".to_owned()].into(), ..UserAccess::default() };
     world.ok(Command::SetUserAccess { user: id, access, token: None, used_token: None });
     let disabled = |world: &World| [is_disabled(world, id), is_disabled(world, unknown)];
     for (group, expected) in [("staff", [false, false]), ("ops", [true, false]), ("staff", [false, false])] {
