@@ -23,6 +23,9 @@ use std::collections::BTreeMap;
 use std::ops::{Bound, Deref};
 use std::sync::Arc;
 
+/// How many writes are encoded and hashed together. The old values of a large command are never all in memory.
+const WRITES_PER_BATCH: usize = 64;
+
 /// A command that is being applied. Dereferences to [`State`] for reads.
 pub(crate) struct Transaction<'a> {
     state: &'a mut State,
@@ -377,36 +380,42 @@ impl<'a> Transaction<'a> {
 
     /// Updates the state hash, and returns the changes and the rows to store.
     pub fn finish(mut self, outcome: Outcome) -> (Applied, HostedChanges) {
-        let (mut writes, changes) = self.settle();
-        writes.append(&mut self.hosted_writes);
-        self.state.state_hash.follow(&writes);
-        let rows = writes.into_iter().map(|write| Row { key: write.key, value: write.after }).collect();
+        let (writes, changes) = self.settle();
+        let mut writes = writes.chain(self.hosted_writes).peekable();
+        let mut rows = Vec::with_capacity(writes.size_hint().0);
+        while writes.peek().is_some() {
+            let batch: Vec<Write> = writes.by_ref().take(WRITES_PER_BATCH).collect();
+            self.state.state_hash.follow(&batch);
+            rows.extend(batch.into_iter().map(|write| Row { key: write.key, value: write.after }));
+        }
         (Applied { outcome, changes, rows }, self.hosted_changes)
     }
 
     /// Completes a transaction in a hosted tailnet, whose records the root stores.
     pub fn into_writes(mut self) -> (Vec<Write>, Vec<Change>) {
-        self.settle()
+        let (writes, changes) = self.settle();
+        (writes.collect(), changes)
     }
 
-    /// Elects primary routers and service hosts, and returns all writes and changes.
-    fn settle(&mut self) -> (Vec<Write>, Vec<Change>) {
+    /// Elects primary routers and service hosts, and returns all writes and changes. Writes are encoded on demand.
+    fn settle(&mut self) -> (impl Iterator<Item = Write> + use<>, Vec<Change>) {
         settings::derived::reconcile(self);
         routes::elect(self);
         service::approvals::reconcile(self);
         let changes = self.changes();
         let moved = self.moved.take().map(|record| (record.value(), record));
-        let encode = |record: Option<Arc<dyn StoredRecord>>| {
+        let encode = move |record: Option<Arc<dyn StoredRecord>>| {
             record.map(|record| match &moved {
                 Some((value, shared)) if Arc::ptr_eq(shared, &record) => value.clone(),
                 _ => record.value(),
             })
         };
-        let write = |(key, WrittenRecord { before, now })| Write { key, before: encode(before), after: encode(now) };
+        let write =
+            move |(key, WrittenRecord { before, now })| Write { key, before: encode(before), after: encode(now) };
         let mut written = std::mem::take(&mut self.written);
         // A record that this command created and deleted was never stored.
         written.retain(|_, record| record.before.is_some() || record.now.is_some());
-        (written.into_iter().map(write).collect(), changes)
+        (written.into_iter().map(write), changes)
     }
 
     fn changes(&mut self) -> Vec<Change> {
