@@ -46,14 +46,38 @@ pub(crate) fn store(
     EventDetail { resource, values, text, expiry, unchanged }: EventDetail,
 ) {
     let author = txn.caller.author().unwrap_or_else(|| implied_author(origin, command));
-    let changes = changes(txn, command);
-    let detail = AuditDetail { actor, author, expiry, resource, values, text, changes, unchanged };
-    txn.put::<AuditDetails>(txn.audit_id(txn.index()), StoredDetail::new(&detail));
-    while let Some(oldest) = txn.indexes.audit_details.excess()
-        && let Some(detail) = txn.tables.audit_details.stored(&oldest).and_then(|it| it.read(StoredDetail::decode))
-    {
-        txn.put::<AuditDetails>(oldest, StoredDetail::new(&detail.shortened()));
+    let id = txn.audit_id(txn.index());
+    let mut detail = AuditDetail { actor, author, expiry, resource, values, text, changes: Vec::new(), unchanged };
+    if let Some(changes) = changes(txn, command) {
+        detail.changes = changes;
+    } else {
+        // Storing the changes would have the same result, because an actor's entries are shortened in order.
+        for older in txn.indexes.audit_details.entries_before(&detail.actor, id) {
+            shorten(txn, older);
+        }
+        detail = detail.shortened();
     }
+    txn.put::<AuditDetails>(id, StoredDetail::new(&detail));
+    while let Some(oldest) = txn.indexes.audit_details.excess()
+        && shorten(txn, oldest)
+    {}
+}
+
+/// Shortens the details of an entry. Returns false if they cannot be read.
+fn shorten(txn: &mut Transaction, id: u64) -> bool {
+    let Some(detail) = txn.tables.audit_details.stored(&id).and_then(|it| it.read(decode_shortened)) else {
+        return false;
+    };
+    txn.put::<AuditDetails>(id, StoredDetail::new(&detail));
+    true
+}
+
+/// Skips the changes, which can take megabytes. If the first field with that name is a nested one, the text before it is
+/// not a valid object.
+fn decode_shortened(json: &str) -> Option<AuditDetail> {
+    let head = json.split_once(r#","changes":["#).map(|(head, _)| [head, r#","changes":[]}"#].concat());
+    let detail = head.and_then(|head| StoredDetail::decode(&head)).or_else(|| StoredDetail::decode(json))?;
+    Some(detail.shortened())
 }
 
 /// Returns the author of a command that has no credential.
@@ -70,17 +94,20 @@ fn implied_author(origin: Option<&Origin>, command: Option<&Command>) -> AuditAu
     }
 }
 
-/// Returns the changes to all audited records, whichever command wrote them.
-fn changes(txn: &Transaction, command: Option<&Command>) -> Vec<AuditChange> {
+/// Returns the changes to all audited records, whichever command wrote them, or `None` if the log has no room for them.
+fn changes(txn: &Transaction, command: Option<&Command>) -> Option<Vec<AuditChange>> {
     // These are too large or too frequent, and their text describes them fully.
     if matches!(command, Some(Command::Import { .. } | Command::RegisterWithKey { .. } | Command::Logout { .. })) {
-        return Vec::new();
+        return Some(Vec::new());
     }
     let is_later = |number| !FIRST.contains(&number) && !crate::previous_release::is_retired(txn, number);
     let later = lifecycle::DECLARATIONS.iter().filter(|table| is_later(table.number));
     // Only `dns set-domain` changes the base domain without also storing it as a setting.
     let is_dns_edit = matches!(command, Some(Command::EditDns { .. }));
     let has_scim_groups = txn.has_current_rules() && txn.written_keys::<DirectoryGroups>().next().is_some();
+    if has_scim_groups && txn.indexes.audit_details.is_too_large(changed_group_bytes(txn)) {
+        return None;
+    }
     let members = txn.written_keys::<Users>().take_while(|_| has_scim_groups).flat_map(|id| member_changes(txn, id));
     let is_repeated = |number| match number {
         Users::NUMBER => has_scim_groups,
@@ -90,7 +117,17 @@ fn changes(txn: &Transaction, command: Option<&Command>) -> Vec<AuditChange> {
     };
     let tables = FIRST.into_iter().filter(|number| !is_repeated(*number)).filter_map(lifecycle::of).chain(later);
     let changes = tables.filter_map(|table| table.audit.as_ref()).flat_map(|compare| compare(txn));
-    members.chain(changes).chain(audit::policy::changes(txn)).collect()
+    Some(members.chain(changes).chain(audit::policy::changes(txn)).collect())
+}
+
+/// Returns a lower bound for the size of all [`member_changes`].
+fn changed_group_bytes(txn: &Transaction) -> usize {
+    let of_user = |id: UserId| {
+        let (old, new) = (txn.record_before::<Users>(&id)?, txn.user(id)?);
+        let (old, new) = (&old.access.groups, &new.access.groups);
+        Some(old.difference(new).chain(new.difference(old)).map(String::len).sum::<usize>())
+    };
+    txn.written_keys::<Users>().filter_map(of_user).sum()
 }
 
 /// Returns the changes to a user in a command that wrote SCIM groups. Such a command can affect all users, so it lists

@@ -157,6 +157,16 @@ impl DetailIndex {
         let largest = (self.bytes > MAX_BYTES).then(|| self.by_actor.values().max_by_key(|(bytes, _)| *bytes));
         largest??.1.get_min().copied()
     }
+
+    /// Returns true if details of this size would be shortened before those of any other actor.
+    pub fn is_too_large(&self, bytes: usize) -> bool {
+        bytes > MAX_BYTES.max(self.bytes)
+    }
+
+    /// Returns an actor's entries that are older than `id`, and that can be shortened.
+    pub fn entries_before(&self, actor: &Actor, id: u64) -> Vec<u64> {
+        self.by_actor.get(actor).map(|(_, ids)| ids.range(..id).copied().collect()).unwrap_or_default()
+    }
 }
 
 pub(crate) fn reindex(ix: &mut Indexes, id: &u64, old: Option<&StoredDetail>, new: Option<&StoredDetail>) {

@@ -134,18 +134,35 @@ fn restored_user_counts_toward_the_limit_on_memberships() {
     assert_eq!(world.state.user(carol).unwrap().access.groups.len(), 1);
 }
 
+/// Provisions users, and returns their IDs and those of their resources.
+fn add_members(world: &mut World, count: usize) -> (Vec<UserId>, Vec<u64>) {
+    for name in (0..count).map(|number| format!("member{number}")) {
+        let revision = Revision { replaces: None, attributes: String::new(), name, external_id: String::new() };
+        let profile = Profile { display_name: String::new(), email: String::new(), is_active: true };
+        let (token, change) = (SecretHash::of("token"), Box::new(Provision::PutUser(revision, profile)));
+        edit(world, PeopleEdit::Directory(DirectoryEdit::Provision { token, change })).unwrap();
+    }
+    directory::users(&world.state, "example.com").map(|(id, it)| (id, it.id)).unzip()
+}
+
+#[test]
+fn membership_changes_beyond_the_audit_limit_are_shortened() {
+    let mut world = connected();
+    let (users, members) = add_members(&mut world, 70);
+    put_group(&mut world, None, "small", &members);
+    let earlier = world.state.index();
+    assert!(!world.state.audit_changes(earlier).is_empty());
+    put_group(&mut world, None, &"a".repeat(256 << 10), &members);
+    for id in [earlier, world.state.index()] {
+        assert!(world.state.audit_facts(id).unwrap().changes.is_empty());
+    }
+    assert!(users.iter().all(|id| world.state.user(*id).unwrap().access.groups.len() == 2));
+}
+
 #[test]
 fn users_who_are_restored_together_rejoin_their_own_groups() {
     let mut world = connected();
-    for name in ["ann", "ben", "cat"] {
-        let revision =
-            Revision { replaces: None, attributes: String::new(), name: name.into(), external_id: String::new() };
-        let profile = Profile { display_name: String::new(), email: String::new(), is_active: true };
-        let (token, change) = (SecretHash::of("token"), Box::new(Provision::PutUser(revision, profile)));
-        edit(&mut world, PeopleEdit::Directory(DirectoryEdit::Provision { token, change })).unwrap();
-    }
-    let (users, members): (Vec<UserId>, Vec<u64>) =
-        directory::users(&world.state, "example.com").map(|(id, it)| (id, it.id)).unzip();
+    let (users, members) = add_members(&mut world, 3);
     put_group(&mut world, None, "all", &members);
     put_group(&mut world, None, "some", &members[1..]);
     let memberships = |world: &World| {
