@@ -27,6 +27,9 @@ pub(super) struct Indexes {
     pub user_by_provider_id: OrdSet<(String, UserId)>,
     /// Each user's name and email address, in ASCII lowercase.
     pub user_by_label: OrdSet<(SmolStr, UserId)>,
+    pub suspended_user: OrdSet<UserId>,
+    pub guest_user: OrdSet<UserId>,
+    pub user_with_former_record: OrdSet<UserId>,
     /// Provisioned users, by the ID of their resource.
     pub directory_user_by_id: OrdSet<(u64, UserId)>,
     /// Provisioned users, by their `userName` in lowercase.
@@ -170,6 +173,8 @@ pub(super) fn users(ix: &mut Indexes, id: &UserId, old: Option<&User>, new: Opti
     move_member(&mut ix.user_by_name, old.map(name), new.map(name));
     let identity = |user: &User| (!user.provider_id.is_empty()).then(|| (user.provider_id.clone(), *id));
     move_member(&mut ix.user_by_provider_id, old.and_then(identity), new.and_then(identity));
+    let suspended = |user: &User| user.suspended.then_some(*id);
+    move_member(&mut ix.suspended_user, old.and_then(suspended), new.and_then(suspended));
     if old.map(|user| (&user.name, &user.email)) != new.map(|user| (&user.name, &user.email)) {
         let labels = |user: Option<&User>| -> Vec<_> {
             let all = user.into_iter().flat_map(|user| [&user.name, &user.email]).filter(|label| !label.is_empty());
@@ -372,7 +377,7 @@ fn move_unique<K: Ord + Clone + std::fmt::Debug, I: Copy + PartialEq + std::fmt:
     }
 }
 
-fn move_member<T: Ord + Clone>(set: &mut OrdSet<T>, old: Option<T>, new: Option<T>) {
+pub(super) fn move_member<T: Ord + Clone>(set: &mut OrdSet<T>, old: Option<T>, new: Option<T>) {
     if old == new {
         return;
     }

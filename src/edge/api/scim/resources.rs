@@ -51,6 +51,18 @@ impl Resources {
         directory::users(&self.view, &self.domain).map(|(_, user)| user)
     }
 
+    /// Returns the users who may match a filter. Clients search for each user before they create one.
+    fn candidates(&self, filter: Option<&Filter>) -> Vec<&directory::DirectoryUser> {
+        // Outside of ASCII, filters and the index convert names to lowercase differently.
+        let name = filter.and_then(|it| it.required(Kind::User.name_attribute())).filter(|name| name.is_ascii());
+        let external_id = filter.and_then(|it| it.required("externalId")).filter(|id| !id.is_empty());
+        match (name, external_id) {
+            (Some(name), _) => directory::users_by_name(&self.view, &self.domain, name).into_values().collect(),
+            (_, Some(id)) => directory::users_by_external_id(&self.view, &self.domain, id).into_values().collect(),
+            (None, None) => self.users().collect(),
+        }
+    }
+
     fn groups(&self) -> impl Iterator<Item = &DirectoryGroup> {
         directory::groups(&self.view, &self.domain)
     }
@@ -72,7 +84,9 @@ impl Resources {
                 page.extend((total >= start && page.len() < count).then(|| select(render(), query)));
             }
         };
-        self.users().for_each(|it| visit(Kind::User, &it.name, &it.external_id, &|| self.render(Kind::User, it)));
+        for user in self.candidates(filter.as_ref()) {
+            visit(Kind::User, &user.name, &user.external_id, &|| self.render(Kind::User, user));
+        }
         self.groups().for_each(|it| visit(Kind::Group, &it.name, &it.external_id, &|| self.render_group(it)));
         Ok(list_response(page, start, total))
     }

@@ -1,6 +1,6 @@
 //! Decides whether a person is admitted. Every sign-in, credential and node asks here.
 
-use super::{Person, all, directory, find};
+use super::{Person, directory, find};
 use crate::apply::Transaction;
 use crate::table::Users;
 use crate::{Refused, Role, State, Time, User, UserId, user};
@@ -57,11 +57,12 @@ impl Inherited {
     /// Looks at the users who match, and at the latest one in the trash.
     pub(super) fn from(state: &State, matches: &dyn Fn(&User, Option<&directory::DirectoryUser>) -> bool) -> Self {
         let mut found = Self::default();
-        for user in state.users().filter(|user| user.suspended && matches(user, directory::user(state, user.id))) {
-            found.is_barred |= of(state, user.id) == Err(Exclusion::Admin);
-            found.needs_approval |= of(state, user.id) == Err(Exclusion::Directory);
+        let is_match = |id: UserId| state.user(id).is_some_and(|user| matches(user, directory::user(state, id)));
+        for id in state.indexes.suspended_user.iter().copied().filter(|id| is_match(*id)) {
+            found.is_barred |= of(state, id) == Err(Exclusion::Admin);
+            found.needs_approval |= of(state, id) == Err(Exclusion::Directory);
         }
-        found.is_guest = all(state).any(|(user, it)| it.is_guest && matches(user, directory::user(state, user.id)));
+        found.is_guest = state.indexes.guest_user.iter().copied().any(is_match);
         let deleted = directory::deleted::all(state).filter(|(_, it, record)| matches(&it.user, record.as_ref()));
         if let Some((_, it, record)) = deleted.last() {
             found.end = it.person.as_ref().and_then(|person| person.end);

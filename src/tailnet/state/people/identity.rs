@@ -222,7 +222,7 @@ pub fn unlinked<'s>(state: &'s State, domain: &str) -> impl Iterator<Item = (&'s
 
 /// Like [`unlinked`], but includes the users who have outlasted their record.
 fn waiting<'s>(state: &'s State, domain: &str) -> impl Iterator<Item = (&'s User, &'s DirectoryUser)> {
-    let former = all(state).filter_map(|(user, person)| Some((user, person.former_record.as_ref()?)));
+    let former = super::former_records(state);
     unlinked(state, domain).chain(former.filter(move |(user, it)| user.provider_id.is_empty() && it.domain == domain))
 }
 

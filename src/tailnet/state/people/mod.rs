@@ -53,7 +53,7 @@ mod provider_change;
 pub use guests::is_guest;
 
 use crate::apply::{Edited, Transaction};
-use crate::index::Indexes;
+use crate::index::{Indexes, move_member};
 use crate::table::{People, UserApproval, Users};
 use crate::user::groups::GroupName;
 use crate::webhook::alert;
@@ -174,6 +174,12 @@ pub fn person(state: &State, user: UserId) -> Person {
 /// Returns the users that have a [`Person`] other than the default.
 pub fn all(state: &State) -> impl Iterator<Item = (&User, &Person)> {
     state.tables.people.iter().filter_map(|(id, person)| Some((&**state.user(id)?, &**person)))
+}
+
+/// Returns the users who have outlasted their record in a directory, with that record.
+fn former_records(state: &State) -> impl Iterator<Item = (&User, &directory::DirectoryUser)> {
+    let ids = state.indexes.user_with_former_record.iter();
+    ids.filter_map(|id| Some((&**state.user(*id)?, state.tables.people.get(id)?.former_record.as_ref()?)))
 }
 
 pub fn requires_approval(state: &State) -> bool {
@@ -351,6 +357,10 @@ pub(crate) fn reindex(ix: &mut Indexes, user: &UserId, old: Option<&Person>, new
         ix.features.access_end.remove(&old);
     }
     ix.features.access_end.extend(new.and_then(due));
+    let guest = |person: &Person| person.is_guest.then_some(*user);
+    move_member(&mut ix.guest_user, old.and_then(guest), new.and_then(guest));
+    let former = |person: &Person| person.former_record.is_some().then_some(*user);
+    move_member(&mut ix.user_with_former_record, old.and_then(former), new.and_then(former));
 }
 
 /// Expires the access requests and end dates that are due.

@@ -13,6 +13,7 @@ pub(super) use user_edits::{detach, forget, keep_disabled};
 
 use super::{addresses, assets, identity, issuance, suspension};
 use crate::apply::{Edited, Transaction};
+use crate::ordered::OrdSet;
 use crate::table::{Directories, DirectoryGroups};
 use crate::user::groups::GroupName;
 use crate::{Done, Limit, Missing, Refused, SecretHash, State, Time, UserConflict, UserId};
@@ -151,6 +152,26 @@ pub fn users<'s>(state: &'s State, domain: &str) -> impl Iterator<Item = (UserId
 pub fn user_by_id<'s>(state: &'s State, domain: &str, id: u64) -> Option<(UserId, &'s DirectoryUser)> {
     let entries = state.indexes.directory_user_by_id.range((id, UserId(0))..=(id, UserId(u64::MAX)));
     entries.filter_map(|(_, id)| Some((*id, user(state, *id)?))).find(|(_, record)| record.domain == domain)
+}
+
+/// Looks up provisioned users by their `userName`, regardless of case.
+pub fn users_by_name<'s>(state: &'s State, domain: &str, name: &str) -> BTreeMap<UserId, &'s DirectoryUser> {
+    indexed_users(state, &state.indexes.directory_user_by_name, domain, name_key(name))
+}
+
+/// Looks up provisioned users by their `externalId`. An empty one matches no user.
+pub fn users_by_external_id<'s>(state: &'s State, domain: &str, id: &str) -> BTreeMap<UserId, &'s DirectoryUser> {
+    indexed_users(state, &state.indexes.directory_user_by_external_id, domain, SmolStr::new(id))
+}
+
+fn indexed_users<'s>(
+    state: &'s State,
+    index: &OrdSet<(SmolStr, UserId)>,
+    domain: &str,
+    key: SmolStr,
+) -> BTreeMap<UserId, &'s DirectoryUser> {
+    let entries = index.range((key.clone(), UserId(0))..=(key, UserId(u64::MAX)));
+    entries.filter_map(|(_, id)| Some((*id, user(state, *id)?))).filter(|(_, record)| record.domain == domain).collect()
 }
 
 pub fn groups<'s>(state: &'s State, domain: &str) -> impl Iterator<Item = &'s DirectoryGroup> {

@@ -12,7 +12,6 @@ use crate::people::{
 use crate::table::{DirectoryGroups, DirectoryUsers, Users};
 use crate::user::{create, delete_with_nodes, set_disabled, validate};
 use crate::{Limit, Refused, State, Time, TrashConflict, User, UserId, node, people};
-use smol_str::SmolStr;
 use std::collections::{BTreeMap, BTreeSet};
 
 const MAX_USERS: usize = 50_000;
@@ -96,11 +95,9 @@ pub(super) fn put(
 
 /// Returns the records that have a revision's ID or name, in the order of their users.
 fn related<'s>(state: &'s State, domain: &str, revision: &Revision) -> Vec<&'s DirectoryUser> {
-    let key = directory::name_key(&revision.name);
-    let namesakes = state.indexes.directory_user_by_name.range((key.clone(), UserId(0))..=(key, UserId(u64::MAX)));
-    let replaced = revision.replaces.and_then(|(id, _)| directory::user_by_id(state, domain, id)).map(|(id, _)| id);
-    let ids: BTreeSet<UserId> = namesakes.map(|(_, id)| *id).chain(replaced).collect();
-    ids.into_iter().filter_map(|id| user(state, id)).filter(|record| record.domain == domain).collect()
+    let mut found = directory::users_by_name(state, domain, &revision.name);
+    found.extend(revision.replaces.and_then(|(id, _)| directory::user_by_id(state, domain, id)));
+    found.into_values().collect()
 }
 
 /// Returns the existing user whom a record belongs to. `current` had its previous version.
@@ -116,26 +113,20 @@ fn recognize(
     if current.is_none() {
         identity::free_login(txn, record)?;
     }
-    let is_former = |(user, person): &(&User, &Person)| {
-        person.former_record.as_ref().is_some_and(|former| {
-            let has_ids = !former.external_id.is_empty() && !record.external_id.is_empty();
-            let is_same = if has_ids {
-                former.external_id == record.external_id
-            } else {
-                is_same_name(&former.name, &record.name)
-            };
-            // With another subject, the address may have been given to a new person.
-            let has_address =
-                user.has_label(&record.content.profile.email) && !identity::is_successor(txn, record, user);
-            former.domain == record.domain && (is_same || has_address)
-        }) && directory::user(txn, user.id).is_none()
+    let is_former = |(user, former): &(&User, &DirectoryUser)| {
+        let has_ids = !former.external_id.is_empty() && !record.external_id.is_empty();
+        let is_same =
+            if has_ids { former.external_id == record.external_id } else { is_same_name(&former.name, &record.name) };
+        // With another subject, the address may have been given to a new person.
+        let has_address = user.has_label(&record.content.profile.email) && !identity::is_successor(txn, record, user);
+        former.domain == record.domain && (is_same || has_address) && directory::user(txn, user.id).is_none()
     };
-    match current.or_else(|| people::all(txn).find(is_former).map(|(user, _)| user.id)) {
+    match current.or_else(|| people::former_records(txn).find(is_former).map(|(user, _)| user.id)) {
         Some(id) if !find(txn, id)?.provider_id.is_empty() => {
             identity::follow_subject(txn, &find(txn, id)?, record).map(|()| Some(id))
         }
-        Some(id) => identity::Logins::of(txn, &record.domain).link(txn, id, record).map(Some),
-        None => Ok(identity::Logins::of(txn, &record.domain).find(txn, record).map(|user| user.id)),
+        Some(id) => identity::Logins::for_record(txn, record).link(txn, id, record).map(Some),
+        None => Ok(identity::Logins::for_record(txn, record).find(txn, record).map(|user| user.id)),
     }
 }
 
@@ -156,7 +147,8 @@ fn add(txn: &mut Transaction, record: &DirectoryUser) -> Result<UserId, Refused>
 pub(super) fn delete(txn: &mut Transaction, domain: &str, resource: u64) -> Result<Edited, Refused> {
     let (id, record) = directory::user_by_id(txn, domain, resource).ok_or(Refused::Stale)?;
     // A login whose merge was left to an admin must not outlast its record.
-    let login = identity::Logins::of(txn, domain).find(txn, record).filter(|it| identity::has_subject(txn, record, it));
+    let login =
+        identity::Logins::for_record(txn, record).find(txn, record).filter(|it| identity::has_subject(txn, record, it));
     if let Some(login) = login.map(|login| login.id) {
         set_disabled(txn, login, true)?;
     }
@@ -295,9 +287,7 @@ pub(crate) fn rejoin(txn: &mut Transaction, returning: MembersByGroup) {
 
 /// Finds another user of the same directory who has a record's name or `externalId`.
 fn first_duplicate(state: &State, id: UserId, record: &DirectoryUser) -> Option<UserId> {
-    let all_with = |key: SmolStr| (key.clone(), UserId(0))..=(key, UserId(u64::MAX));
-    let by_name = state.indexes.directory_user_by_name.range(all_with(directory::name_key(&record.name)));
-    let by_external_id = state.indexes.directory_user_by_external_id.range(all_with(SmolStr::new(&record.external_id)));
-    let others = by_name.chain(by_external_id).map(|(_, other)| *other);
-    others.filter(|other| *other != id && user(state, *other).is_some_and(|it| it.domain == record.domain)).min()
+    let mut found = directory::users_by_name(state, &record.domain, &record.name);
+    found.extend(directory::users_by_external_id(state, &record.domain, &record.external_id));
+    found.into_keys().find(|other| *other != id)
 }
