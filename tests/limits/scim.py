@@ -1,7 +1,6 @@
 """Fills a directory with memberships, and then makes the changes that rewrite the most records.
 
-It runs only with ONLY='scim groups', because these changes exceed the suite's limit for one step: disconnecting does at the
-default size, and the others at SCIM_MIB=32, which also exceeds the memory cap. SCIM_USERS=50000 takes several minutes.
+ONLY='scim groups' runs only this part. SCIM_USERS and SCIM_MIB set the number of users and the size of their memberships.
 """
 
 import concurrent.futures
@@ -10,7 +9,7 @@ import time
 
 DOMAIN, CORE = "example.org", "urn:ietf:params:scim:schemas:core:2.0"
 USERS = int(os.environ.get("SCIM_USERS", "5000"))
-MEMBERSHIP_BYTES = int(os.environ.get("SCIM_MIB", "8")) << 20
+MEMBERSHIP_BYTES = int(os.environ.get("SCIM_MIB", "32")) << 20
 # Shorter names allow more groups, which take much longer to create.
 NAME_BYTES = 67
 GROUPS = min(2000, MEMBERSHIP_BYTES // (USERS * NAME_BYTES))
