@@ -292,7 +292,7 @@ fn tailnet(capture: &Value) -> (Tailnet, Vec<String>, Vec<Vec<IpNet>>) {
             email: text(&user["email"]),
             provider_id: String::new(),
             roles: roles(capture, &text(&user["name"])),
-            groups: Vec::new(),
+            groups: Default::default(),
             bindings: Default::default(),
         })
         .collect();

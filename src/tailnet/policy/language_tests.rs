@@ -21,7 +21,7 @@ fn policy_user(id: u64, name: &str) -> PolicyUser {
         email: format!("{name}@example.com"),
         provider_id: String::new(),
         roles: Vec::new(),
-        groups: Vec::new(),
+        groups: Default::default(),
         bindings: Default::default(),
     }
 }

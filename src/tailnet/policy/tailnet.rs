@@ -7,7 +7,9 @@ use super::posture::{MachineAttributes, Posture};
 use super::ranges::Range;
 use super::routes::Routes;
 use super::users::Bindings;
-use quorumscale_state::{Node, NodeId, Owner, Service, ServiceName, State, Tag, User, UserId, policy_names};
+use quorumscale_state::{
+    Node, NodeId, Owner, Service, ServiceName, State, Tag, User, UserGroups, UserId, policy_names,
+};
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::sync::Arc;
@@ -30,7 +32,7 @@ pub(super) struct PolicyUser {
     /// The user's roles, as spelled in autogroups. Empty for an ordinary member.
     pub roles: Vec<String>,
     /// The groups at the identity provider.
-    pub groups: Vec<String>,
+    pub groups: UserGroups,
     pub bindings: Bindings,
 }
 
@@ -169,7 +171,7 @@ impl PolicyUser {
             email: user.email.clone(),
             provider_id: user.provider_id.clone(),
             roles: autogroups_of(user.access.role).into_iter().map(String::from).collect(),
-            groups: user.access.groups.iter().cloned().collect(),
+            groups: user.access.groups.clone(),
             bindings: Bindings::of(state, user),
         }
     }

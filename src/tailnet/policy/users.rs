@@ -122,7 +122,7 @@ mod tests {
                 email,
                 provider_id,
                 roles: Vec::new(),
-                groups: Vec::new(),
+                groups: Default::default(),
                 bindings: Bindings::default(),
             }
         };

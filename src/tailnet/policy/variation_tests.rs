@@ -172,7 +172,7 @@ fn policy_user(id: u64, email: &str) -> PolicyUser {
         email: email.into(),
         provider_id: String::new(),
         roles: Vec::new(),
-        groups: Vec::new(),
+        groups: Default::default(),
         bindings: Default::default(),
     }
 }

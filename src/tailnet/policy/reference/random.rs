@@ -236,7 +236,7 @@ impl World {
             email,
             provider_id,
             roles: Vec::new(),
-            groups: Vec::new(),
+            groups: Default::default(),
             bindings: Default::default(),
         };
         self.users.insert(id, user.clone());
