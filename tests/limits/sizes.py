@@ -146,6 +146,8 @@ def run(replica):
             if label.startswith("PUT /api/v1/policy .policy"):
                 read_large_policy(everyone[0], build(limit))
                 time.sleep(POLICY_RETENTION)
+    # These requests have filled the audit log with large entries, so `check_steps` covers the cost of summarizing them.
+    assert (response := everyone[0].send("GET", "/api/v1/audit?limit=1000&summary=true", None)).status == 200, response.text
     backup = ("POST", "/api/v1/cluster/snapshot", {"passphrase": text_for("passphrase")})
     statuses = set(concurrent.futures.ThreadPoolExecutor(10).map(lambda _: everyone[0].send(*backup).status, range(10)))
     assert statuses == {200}, statuses

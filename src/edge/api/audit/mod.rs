@@ -4,6 +4,7 @@ mod entry;
 mod summary;
 mod wording;
 
+use crate::nodes::listing::scan;
 use crate::rest::json::Json;
 use crate::rest::operation::Operation;
 use crate::rest::query::{MAX_SEARCH, Query, page_size, search_text};
@@ -85,7 +86,8 @@ async fn list(
     let records = if filter.is_search() {
         SEARCHES.run(&options, view, move |view, _| filter.page(view)).await?
     } else {
-        filter.page(&view)
+        // A page can have megabytes of changes to decode, even if only their summaries are returned.
+        scan(move || Ok(filter.page(&view))).await?
     };
     let [q, resource] = [query.q, query.resource].map(|text| Some(text).filter(|text| !text.is_empty()));
     Ok(Json(AuditPage { records, q, resource }))
