@@ -173,7 +173,7 @@ def check_steps(replica):
 
 
 sys.stdout.reconfigure(line_buffering=True)
-for part in [scim.run] if os.environ.get("ONLY") == "scim groups" else [run, run_clients]:
+for part in [scim.run] if os.environ.get("ONLY") == "scim groups" else [run, run_clients, scim.run]:
     with tempfile.TemporaryDirectory() as work:
         server = Replica(sys.argv[1], work)
         try:

@@ -100,7 +100,7 @@ impl<'e> Names<'e> {
         }
         for user in policy_users.iter().filter(|user| state.user(user.id).is_none()) {
             let devices = users.get(&user.id).cloned().unwrap_or_default();
-            labels.push(label(&user.groups.concat(), user.name.clone(), devices));
+            labels.push(label(&user.groups.iter().map(String::as_str).collect::<String>(), user.name.clone(), devices));
         }
         for (tag, devices) in tags {
             labels.push(label(&tag.to_string(), format!("{tag} machines"), devices));
