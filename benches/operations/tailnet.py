@@ -185,6 +185,8 @@ class Tailnet:
             # Only the last version has tests, which would take most of the time.
             included = tests if version == POLICY_VERSIONS - 1 else []
             self.set_policy(policy | {"tests": included, "hosts": {"printer": f"10.200.2.{version + 1}"}})
+        added = {"src": ["group:staff"], "dst": [self.tags[0]], "ip": ["tcp:22"]}
+        self.values["edited_policy"] = json.dumps(policy | {"tests": tests, "grants": [*grants, added]}, indent=2)
 
     def add_applications(self) -> None:
         for n in range(2 * self.scale):

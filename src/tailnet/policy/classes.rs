@@ -474,7 +474,7 @@ impl Classes {
             });
             let source = Arc::make_mut(&mut self.sources[number]);
             source.list = list.map(OnceLock::from).unwrap_or_default();
-            source.principals = OnceLock::new();
+            source.principals = Default::default();
         }
         let stamp = new_stamp();
         for number in classes.iter() {

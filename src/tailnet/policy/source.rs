@@ -27,8 +27,8 @@ pub(super) struct SourceSet {
     pub used_by: Arc<BitSet>,
     /// Computed on first use.
     pub list: OnceLock<Arc<SourceList>>,
-    /// The list in the format of SSH principals.
-    pub principals: OnceLock<Arc<str>>,
+    /// The addresses as SSH principals: once for each node, and once for each tag. Computed on first use.
+    pub principals: [OnceLock<Arc<[IpAddr]>>; 2],
 }
 
 /// The source address ranges of a rule.

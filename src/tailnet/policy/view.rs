@@ -241,8 +241,12 @@ impl PolicyView {
 
     /// Returns a hash that changes whenever the node's packet filter changes.
     pub fn filter_fingerprint(&self, node: &Node) -> u64 {
+        self.fingerprint_of(node.id)
+    }
+
+    pub(super) fn fingerprint_of(&self, node: NodeId) -> u64 {
         self.classes
-            .classified(node.id)
+            .classified(node)
             .map_or(0, |classified| self.classes.filter(classified.class).fingerprint(&self.classes, classified))
     }
 

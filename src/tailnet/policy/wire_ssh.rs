@@ -74,7 +74,8 @@ fn add(classes: &Classes, classified: &ClassifiedDevice, compiled: &CompiledSshR
             add(classes.devices_of(user).filter(is_source).flat_map(ips).collect(), common.clone());
         }
         if is_destination && compiled.to_others {
-            add(principals(classes, compiled, |_| true), common);
+            let cached = &classes.source(compiled.source).principals[usize::from(lists_each_tag(compiled))];
+            add(cached.get_or_init(|| principals(classes, compiled, |_| true).into()).to_vec(), common);
         }
         return;
     }
@@ -93,9 +94,14 @@ fn add(classes: &Classes, classified: &ClassifiedDevice, compiled: &CompiledSshR
     }
 }
 
-/// Returns the source addresses. With `autogroup:tagged`, a node is listed once per tag, to match Tailscale.
+/// With `autogroup:tagged`, a node is listed once per tag, to match Tailscale.
+fn lists_each_tag(compiled: &CompiledSshRule) -> bool {
+    compiled.rule.sources.contains(&Alias::Tagged)
+}
+
+/// Returns the source addresses.
 fn principals(classes: &Classes, compiled: &CompiledSshRule, include: impl Fn(&Device) -> bool) -> Vec<IpAddr> {
-    let by_tag = compiled.rule.sources.contains(&Alias::Tagged);
+    let by_tag = lists_each_tag(compiled);
     let times = |device: &Device| match &device.owner {
         Owner::Tags(tags) if by_tag => tags.len(),
         _ => 1,

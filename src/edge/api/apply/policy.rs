@@ -42,11 +42,9 @@ fn change(planner: &mut Planner<'_>, text: String, budget: &Budget) -> Checked {
     }
     let (requestable, _) = quorumscale_admin::access::rules(planner.options);
     let Diagnosis { policy, warnings, .. } = validation::diagnosis(&planner.state, &text, &requestable, budget);
-    if let Err(error) = planner.policy.insert(policy) {
-        return Err(error.to_string().into());
-    }
+    let proposed = planner.policy.insert(policy).clone().map_err(|error| error.to_string())?;
     planner.plan.warnings.extend(warnings.iter().map(|warning| format!("policy: {warning}")));
-    let found = comparison::compare_within(&active, &text, &planner.state, &requestable, budget)?;
+    let found = comparison::compare_within((&active).into(), &text, proposed, &planner.state, &requestable, budget)?;
     planner.plan.access = Some(render_comparison(found, Vec::new()));
     let [old, new] = [active.replace("\r\n", "\n"), text.replace("\r\n", "\n")];
     let details = unified_diff([&old, &new], ["active", "file"]).lines().map(str::to_owned).collect();

@@ -11,14 +11,14 @@ use crate::{Options, types};
 use axum::extract::State;
 use quorumscale_admin::error::OperationError;
 use quorumscale_admin::formats;
-use quorumscale_admin::policy::validation::{query, refused, text, validate};
+use quorumscale_admin::policy::validation::{diagnosis, query, refused, text};
 use quorumscale_admin::policy::workers::READS;
 use quorumscale_policy::comparison::{self, AccessChange, Comparison};
 use quorumscale_policy::explain::{
     AllowedSources, ExplainError, Explanation, PreviewMatch, PreviewSubject, Question, Trials, allowed_sources,
     explain_within, group_members, preview, trials_within,
 };
-use quorumscale_policy::{Diagnostic, PolicyError};
+use quorumscale_policy::{Diagnosis, Diagnostic, PolicyError};
 use quorumscale_state::State as View;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -126,9 +126,9 @@ async fn compare(
     Body(body): Body<Proposed>,
 ) -> Result<Json<types::PolicyComparison>, OperationError> {
     let (requestable, _) = quorumscale_admin::access::rules(&options);
-    let compared = READS.run(&options, view, move |view, budget| {
-        let warnings = validate(view, &body.policy, &requestable, budget)?;
-        let found = comparison::compare_within(&text(view, None), &body.policy, view, &requestable, budget)?;
+    let compared = query(&options, view, None, move |active, view, budget| {
+        let Diagnosis { policy, warnings, .. } = diagnosis(view, &body.policy, &requestable, budget);
+        let found = comparison::compare_within(active, &body.policy, policy?, view, &requestable, budget)?;
         Ok::<_, PolicyError>((found, warnings))
     });
     let (found, warnings) = compared.await?.map_err(|error| refused("comparing policies", &error))?;

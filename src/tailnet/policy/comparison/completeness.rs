@@ -131,7 +131,9 @@ fn each_section_names_who_is_affected() {
         let mut choices = [0; 12];
         choices[slot] = choice;
         let (before, after, requestable) = (policy([0; 12]), policy(choices), ["group:oncall".to_owned()]);
-        let found = compare_within(&before, &after, &state, &requestable, &Budget::of(&state)).expect("valid policies");
+        let proposed = Policy::parse(&after).expect("a valid policy");
+        let found = compare_within((&before).into(), &after, proposed, &state, &requestable, &Budget::of(&state));
+        let found = found.expect("valid policies");
         assert!(found.changes.iter().any(|change| change.text == expected), "{expected}: {found:#?}");
     }
 }

@@ -23,6 +23,7 @@ use super::alias::Alias;
 use super::bit_set::BitSet;
 use super::budget::{Budget, OverBudget};
 use super::classes::Classes;
+use super::explain::PolicyInput;
 use super::tailnet::{PolicyUser, Tailnet};
 use super::{Policy, PolicyError, PolicyView, membership};
 use endpoints::Endpoints;
@@ -79,18 +80,20 @@ struct Kind {
 
 /// Compares `before`, a current or earlier policy, with `after`.
 pub fn compare(before: &str, after: &str, state: &State) -> Result<Comparison, PolicyError> {
-    compare_within(before, after, state, &[], &Budget::of(state))
+    compare_within(before.into(), after, Policy::parse_submitted(after, state)?, state, &[], &Budget::of(state))
 }
 
-/// Like [`compare`], with the groups that users can request and the caller's budget.
+/// Like [`compare`], with the groups that users can request and the caller's budget. `proposed` is the parsed form of
+/// `after`.
 pub fn compare_within(
-    before: &str,
+    before: PolicyInput<'_>,
     after: &str,
+    proposed: Policy,
     state: &State,
     requestable: &[String],
     budget: &Budget,
 ) -> Result<Comparison, PolicyError> {
-    let parsed = [Policy::parse_submitted(before, state)?, Policy::parse_submitted(after, state)?].map(Arc::new);
+    let (parsed, before) = ([before.parsed(state)?, Arc::new(proposed)], before.text);
     let policies = [&*parsed[0], &*parsed[1]];
     let mut comparison = compare_policies(&parsed, [before, after], state, requestable, budget).unwrap_or_default();
     // Access from outside the tailnet comes first, so that it is never left out.
@@ -155,7 +158,7 @@ fn requester(number: usize, group: &str) -> PolicyUser {
         email: String::new(),
         provider_id: String::new(),
         roles: Vec::new(),
-        groups: vec![group.to_owned()],
+        groups: [group.to_owned()].into(),
         bindings: Default::default(),
     }
 }

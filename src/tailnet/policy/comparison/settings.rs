@@ -88,7 +88,8 @@ impl<'c> Changes<'c> {
             }
             if has_via && views[0].classes.routers.contains(node) {
                 budget.keep(views.iter().map(|view| view.classes.filter_bytes(*node)).sum())?;
-                if views[0].filter_of(*node) != views[1].filter_of(*node) {
+                let [old, new] = views.each_ref().map(|view| view.fingerprint_of(*node));
+                if old != new && views[0].filter_of(*node) != views[1].filter_of(*node) {
                     self.record(true, "different rules for forwarded traffic", devices)?;
                 }
             }

@@ -1,13 +1,15 @@
 //! The policy that a query is about.
 
 use super::super::view::PolicyView;
+use super::super::{Policy, PolicyError};
 use quorumscale_state::State;
 use quorumscale_util::{hujson, text_file};
+use std::sync::Arc;
 
 /// A policy's text. Queries about the active policy reuse its compiled form, and any other text is parsed first.
 #[derive(Clone, Copy)]
 pub struct PolicyInput<'a> {
-    pub(super) text: &'a str,
+    pub(crate) text: &'a str,
     pub(super) compiled: Option<&'a PolicyView>,
 }
 
@@ -20,6 +22,13 @@ impl<'a> PolicyInput<'a> {
         let is_compiled =
             text == stored && active.policy.layout.text == text_file::without_mark(&hujson::normalize(text));
         Self { text, compiled: is_compiled.then_some(active) }
+    }
+
+    pub(crate) fn parsed(&self, state: &State) -> Result<Arc<Policy>, PolicyError> {
+        match self.compiled {
+            Some(view) => Ok(view.policy.clone()),
+            None => Policy::parse_submitted(self.text, state).map(Arc::new),
+        }
     }
 }
 
