@@ -12,6 +12,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio_util::sync::CancellationToken;
 
+/// Leaves the CPU to the rest of the start, and to the clients that reconnect.
+const START_DELAY: Duration = Duration::from_secs(2);
 /// Bytes read per second, low enough not to slow down other work.
 const RATE: u64 = 16 << 20;
 /// Bytes read between two checks of the rate.
@@ -50,6 +52,7 @@ impl Scrubber {
     /// Checks the snapshot, which a start doesn't wait for. Then checks all data every `cluster.scrub_interval`, unless
     /// that is 0.
     pub async fn scrub_continuously(self: Arc<Self>) {
+        tokio::time::sleep(START_DELAY).await;
         self.check_snapshot().await;
         let pause = self.node.options().scrub_interval;
         if pause.is_zero() {

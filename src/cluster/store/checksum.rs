@@ -6,39 +6,53 @@
 //! releases without checksums ignore. Records of such releases have no checksum, and are accepted
 //! without one.
 
+use blake2s_simd::many::{HashManyJob, hash_many};
 use std::io;
 
 /// The tag of field 2047, fixed64. Its first byte never occurs in JSON, with which log entries end.
 const TAG: [u8; 2] = [0xf9, 0x7f];
-const LENGTH: usize = TAG.len() + 8;
+const SUM_BYTES: usize = 8;
+const LENGTH: usize = TAG.len() + SUM_BYTES;
 
 /// Returns a record with its checksum.
 pub fn seal(mut record: Vec<u8>) -> Vec<u8> {
-    let sum = checksum(&record);
+    let hash = blake2s_simd::blake2s(&record);
     record.extend(TAG);
-    record.extend(sum);
+    record.extend(&hash.as_bytes()[..SUM_BYTES]);
     record
 }
 
 /// Returns the record without its checksum, or an error if the checksum is wrong. `description` names the
 /// record in the error.
 pub fn open<'a>(description: &str, sealed: &'a [u8]) -> io::Result<&'a [u8]> {
-    let Some((record, seal)) = sealed.len().checked_sub(LENGTH).map(|length| sealed.split_at(length)) else {
-        return Ok(sealed);
+    open_all(&[sealed], |_| description.into()).map(|records| records[0])
+}
+
+/// Like [`open`], and several times faster for each record, with SIMD. `describe` names the record at a position.
+pub fn open_all<'a>(sealed: &[&'a [u8]], describe: impl Fn(usize) -> String) -> io::Result<Vec<&'a [u8]>> {
+    let parts: Vec<_> = sealed.iter().copied().map(split).collect();
+    let params = blake2s_simd::Params::new();
+    let mut jobs: Vec<_> = parts.iter().map(|(record, _)| HashManyJob::new(&params, record)).collect();
+    hash_many(jobs.iter_mut());
+    let is_damaged = |((_, sum), job): (&(_, Option<&[u8]>), &HashManyJob)| {
+        sum.is_some_and(|sum| sum != &job.to_hash().as_bytes()[..SUM_BYTES])
     };
-    match seal.strip_prefix(&TAG) {
-        Some(sum) if sum != checksum(record) => Err(io::Error::new(
+    match parts.iter().zip(&jobs).position(is_damaged) {
+        Some(position) => Err(io::Error::new(
             io::ErrorKind::InvalidData,
-            format!("{description} is damaged: its checksum does not match"),
+            format!("{} is damaged: its checksum does not match", describe(position)),
         )),
-        Some(_) => Ok(record),
-        None => Ok(sealed),
+        None => Ok(parts.iter().map(|(record, _)| *record).collect()),
     }
 }
 
-fn checksum(record: &[u8]) -> [u8; 8] {
-    let hash = blake2s_simd::blake2s(record);
-    hash.as_bytes()[..8].try_into().expect("a hash is 32 bytes long")
+/// Separates a record from its checksum, if it has one.
+fn split(sealed: &[u8]) -> (&[u8], Option<&[u8]>) {
+    let (record, seal) = sealed.split_at(sealed.len().saturating_sub(LENGTH));
+    match seal.strip_prefix(&TAG) {
+        Some(sum) if sum.len() == SUM_BYTES => (record, Some(sum)),
+        _ => (sealed, None),
+    }
 }
 
 #[cfg(test)]
@@ -63,6 +77,18 @@ mod tests {
             let error = open("the vote", &damaged).unwrap_err().to_string();
             assert!(error.contains("the vote is damaged"), "{error}");
         }
+    }
+
+    #[test]
+    fn batch_names_the_damaged_record() {
+        let mut sealed: Vec<_> = (0..20).map(|length| seal(vec![b'x'; 10 * length])).collect();
+        let lengths = |sealed: &[Vec<u8>]| {
+            let opened = open_all(&sealed.iter().map(Vec::as_slice).collect::<Vec<_>>(), |at| format!("record {at}"));
+            opened.map(|records| records.iter().map(|record| record.len()).collect::<Vec<_>>())
+        };
+        assert_eq!(lengths(&sealed).unwrap(), Vec::from_iter((0..200).step_by(10)));
+        sealed[13][0] ^= 1;
+        assert!(lengths(&sealed).unwrap_err().to_string().starts_with("record 13 is damaged"));
     }
 
     #[test]

@@ -19,6 +19,9 @@ use std::sync::Arc;
 /// larger.
 const READ_LIMIT: usize = 1 << 20;
 
+/// The size of the entries whose checksums a start verifies together.
+const CHECK_BATCH_BYTES: usize = 32 << 10;
+
 const VOTE: &[u8] = b"vote";
 const PURGED: &[u8] = b"purged";
 const COMMITTED: &[u8] = b"committed";
@@ -225,20 +228,40 @@ pub fn check(disk: &Disk) -> io::Result<()> {
     }
     read_log_id(disk, COMMITTED)?;
     let mut next = read_log_id(disk, PURGED)?.map(|id| id.index + 1);
-    for entry in entries(disk, next.unwrap_or(0)) {
-        let index = entry?.log_id.index;
-        if next.is_some_and(|next| next != index) {
-            return Err(damaged(format!("log entry {} is missing", next.unwrap_or(0))));
+    let mut rows = disk.scan(ColumnFamily::Log, &next.unwrap_or(0).to_be_bytes(), None).peekable();
+    while rows.peek().is_some() {
+        let (mut batch, mut bytes) = (Vec::new(), 0);
+        while let Some((key, value)) = rows.next_if(|_| bytes < CHECK_BATCH_BYTES).transpose()? {
+            bytes += value.len();
+            batch.push((index_of(&key)?, value));
         }
-        next = Some(index + 1);
+        let sealed: Vec<&[u8]> = batch.iter().map(|(_, value)| &**value).collect();
+        let records = checksum::open_all(&sealed, |position| entry_name(batch[position].0))?;
+        for (&(index, _), record) in batch.iter().zip(records) {
+            decode_opened(index, record)?;
+            if next.is_some_and(|next| next != index) {
+                return Err(damaged(format!("{} is missing", entry_name(next.unwrap_or(0)))));
+            }
+            next = Some(index + 1);
+        }
     }
     Ok(())
 }
 
-fn decode(key: &[u8], record: &[u8]) -> io::Result<Entry> {
-    let index =
-        key.try_into().map(u64::from_be_bytes).map_err(|_| damaged("a log entry's key is not a number".into()))?;
-    let record = checksum::open(&format!("log entry {index}"), record)?;
+fn decode(key: &[u8], sealed: &[u8]) -> io::Result<Entry> {
+    let index = index_of(key)?;
+    decode_opened(index, checksum::open(&entry_name(index), sealed)?)
+}
+
+fn index_of(key: &[u8]) -> io::Result<u64> {
+    key.try_into().map(u64::from_be_bytes).map_err(|_| damaged("a log entry's key is not a number".into()))
+}
+
+fn entry_name(index: u64) -> String {
+    format!("log entry {index}")
+}
+
+fn decode_opened(index: u64, record: &[u8]) -> io::Result<Entry> {
     let entry = wire::Entry::decode(record).map_err(wire::WireError::from)?.decode_entry()?;
     if entry.log_id.index != index {
         return Err(damaged(format!("log entry {} is stored at index {index}", entry.log_id.index)));
