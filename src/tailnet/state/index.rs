@@ -92,6 +92,8 @@ pub(super) struct Indexes {
     /// The total size of the remembered requests' responses.
     pub response_bytes: usize,
     pub audit: audit::AuditIndex,
+    /// The IDs of the audit entries about skipped log entries.
+    pub skipped_entry: OrdSet<u64>,
     pub audit_details: audit::detail::DetailIndex,
     /// Former node names, in the order in which they are forgotten.
     pub former_name_age: OrdSet<(bool, u64, String)>,

@@ -1,12 +1,13 @@
 //! Builds a state from stored records, without commands.
 
 use crate::apply::Write;
-use crate::audit::detail::{self, AuditDetail};
+use crate::audit::bulk_index::BulkIndex;
+use crate::audit::detail::AuditDetail;
 use crate::state_hash::BulkHasher;
 use crate::table::compressed::BLOCK_BYTES;
 use crate::table::{self, AuditDetails, AuditTable, Table};
 use crate::tailnets::Directory;
-use crate::{PREVIOUS_FORMAT, Row, State, StateHash, TailnetId, audit};
+use crate::{PREVIOUS_FORMAT, Row, State, StateHash, TailnetId};
 use std::collections::BTreeMap;
 use std::iter::Peekable;
 
@@ -89,16 +90,30 @@ impl State {
     }
 }
 
+/// A tailnet whose audit log is not indexed yet.
+#[derive(Default)]
+struct Loading {
+    state: State,
+    audit: BulkIndex,
+}
+
+impl Loading {
+    fn finish(mut self) -> State {
+        self.audit.finish(&mut self.state.indexes);
+        self.state
+    }
+}
+
 fn load(rows: &mut dyn Iterator<Item = Record>, is_from_replica: bool) -> Result<Unhashed, LoadError> {
-    let (mut state, mut hosted) = (State::default(), BTreeMap::<TailnetId, State>::new());
+    let (mut root, mut hosted) = (Loading::default(), BTreeMap::<TailnetId, Loading>::new());
     let mut corrections = StateHash::default();
     let mut rows = rows.peekable();
     while let Some((stored_key, value)) = rows.next() {
         // The previous release stores the same bytes as this one. The format is in the first record.
-        let is_audit_current = is_from_replica && state.command_format() >= PREVIOUS_FORMAT;
+        let is_audit_current = is_from_replica && root.state.command_format() >= PREVIOUS_FORMAT;
         let (tailnet, key) = match Directory::split_key(&stored_key) {
             Some((id, key)) => (hosted.entry(id).or_default(), key),
-            None => (&mut state, stored_key.as_slice()),
+            None => (&mut root, stored_key.as_slice()),
         };
         if is_audit_current && matches!(key.first(), Some(&(AuditTable::NUMBER | AuditDetails::NUMBER))) {
             let key_start = stored_key.len() - key.len();
@@ -106,13 +121,14 @@ fn load(rows: &mut dyn Iterator<Item = Record>, is_from_replica: bool) -> Result
             continue;
         }
         // The state's hash covers this release's encoding, because an older release may have used another.
-        if let Some(encoded) = load_record(tailnet, key, &value)?.filter(|it| *it != value) {
+        if let Some(encoded) = load_record(&mut tailnet.state, key, &value)?.filter(|it| *it != value) {
             corrections.remove(&stored_key, &value);
             corrections.add(&stored_key, &encoded);
         }
     }
+    let mut state = root.finish();
     for (id, tailnet) in hosted {
-        state.hosted.load(id, tailnet);
+        state.hosted.load(id, tailnet.finish());
     }
     Ok(Unhashed { state, corrections })
 }
@@ -141,7 +157,7 @@ fn next_block(first: Record, rows: &mut Peekable<impl Iterator<Item = Record>>) 
 }
 
 /// Adds audit log entries or their details, in the encoding that they have. The tailnet's own keys begin at `key_start`.
-fn load_block(tailnet: &mut State, key_start: usize, block: &[Record]) -> Result<(), LoadError> {
+fn load_block(tailnet: &mut Loading, key_start: usize, block: &[Record]) -> Result<(), LoadError> {
     let (mut entries, mut details) = (Vec::new(), Vec::new());
     for (key, value) in block {
         let key = &key[key_start..];
@@ -149,15 +165,15 @@ fn load_block(tailnet: &mut State, key_start: usize, block: &[Record]) -> Result
         let json = str::from_utf8(value).map_err(serde::de::Error::custom).map_err(malformed)?;
         if key[0] == AuditTable::NUMBER {
             let number = table::read_key::<AuditTable>(key).map_err(malformed)?;
-            audit::index_encoded(&mut tailnet.indexes, number, json).map_err(malformed)?;
+            tailnet.audit.add_entry(number, json).map_err(malformed)?;
             entries.push((number, json));
         } else {
             let id = table::read_key::<AuditDetails>(key).map_err(malformed)?;
-            detail::reindex_encoded(&mut tailnet.indexes, &id, None, Some(json));
+            tailnet.audit.add_detail(id, json).map_err(malformed)?;
             details.push((id, json));
         }
     }
-    tailnet.tables.audit.insert_block(entries);
-    tailnet.tables.audit_details.insert_block(details);
+    tailnet.state.tables.audit.insert_block(entries);
+    tailnet.state.tables.audit_details.insert_block(details);
     Ok(())
 }

@@ -50,8 +50,11 @@ impl State {
         let mut txn = Transaction::begin(self, index, proposal.time, 0);
         let (kind, tailnet) = (proposal.envelope.command.name(), proposal.envelope.tailnet);
         let by = proposal.origin.as_ref().map_or("the cluster", |origin| &origin.by);
-        let event =
-            audit::event::event(SKIPPED, format!("log entry {index}"), format!("{kind} by {by} in tailnet {tailnet}"));
+        let event = audit::event::event(
+            audit::SKIPPED,
+            format!("log entry {index}"),
+            format!("{kind} by {by} in tailnet {tailnet}"),
+        );
         audit::event::record_event(&mut txn, Origin::new("the state machine", "the cluster"), event);
         let refusal = Conflict::Skipped(index).into();
         let outcome = dedupe::apply_once(&mut txn, proposal, |_| Err(refusal));
@@ -68,15 +71,13 @@ impl State {
     }
 
     pub fn last_skipped(&self) -> Option<u64> {
-        self.audit_of_actions(|action| action == SKIPPED).next().map(|entry| entry.id)
+        self.indexes.skipped_entry.get_max().copied()
     }
 
     pub fn has_skipped(&self, index: u64) -> bool {
-        self.audit_of_actions(|action| action == SKIPPED).any(|entry| entry.id == index)
+        self.indexes.skipped_entry.contains(&index)
     }
 }
-
-const SKIPPED: &str = "cluster.skipped";
 
 /// The reason for a transaction's writes.
 #[derive(Clone, Copy)]

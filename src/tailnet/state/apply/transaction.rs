@@ -34,6 +34,8 @@ pub(crate) struct Transaction<'a> {
     clock: Clock,
     /// Indexed by stored key.
     written: BTreeMap<Vec<u8>, WrittenRecord>,
+    /// Whether `written` may have keys of each table. Every command asks about dozens of tables, and writes a few.
+    written_tables: [bool; 256],
     touched: WriteSet,
     /// The record that was last passed to [`Self::put_moved`].
     moved: Option<Arc<dyn StoredRecord>>,
@@ -132,6 +134,7 @@ impl<'a> Transaction<'a> {
             index,
             clock,
             written,
+            written_tables: [false; 256],
             touched,
             moved: None,
             caller: Caller::default(),
@@ -247,6 +250,7 @@ impl<'a> Transaction<'a> {
         before: Option<Arc<dyn StoredRecord>>,
         now: Option<Arc<dyn StoredRecord>>,
     ) {
+        self.written_tables[usize::from(key[0])] = true;
         // Keep the `before` value from the first write.
         self.written
             .entry(key)
@@ -312,7 +316,8 @@ impl<'a> Transaction<'a> {
 
     /// Returns the keys of a table's records that this command has written so far.
     pub fn written_keys<T: Table>(&self) -> impl Iterator<Item = T::Key> {
-        let rows = self.written.range::<[u8], _>((Bound::Included([T::NUMBER].as_slice()), Bound::Unbounded));
+        let from_table = || self.written.range::<[u8], _>((Bound::Included([T::NUMBER].as_slice()), Bound::Unbounded));
+        let rows = self.written_tables[usize::from(T::NUMBER)].then(from_table).unwrap_or_default();
         let keys = rows.map_while(|(key, _)| key.strip_prefix(&[T::NUMBER]));
         keys.filter_map(RowKey::read)
     }

@@ -3,10 +3,10 @@
 //! # Size
 //!
 //! The log keeps 16 MiB of `changes` and of text beyond 200 characters. Above that size, the oldest entries of the
-//! actor who uses the most space are shortened. The text of entries by members and nodes is always limited to 200
+//! actor who uses the most space are shortened. An entry above 8 MiB is stored without its changes. The text of entries by members and nodes is always limited to 200
 //! characters.
 
-use super::detail::AuditDetail;
+use super::detail::{AuditDetail, MAX_ENTRY_BYTES};
 use super::event::EventDetail;
 use super::stored_detail::StoredDetail;
 use crate::apply::{Cause, Transaction};
@@ -46,18 +46,13 @@ pub(crate) fn store(
     EventDetail { resource, values, text, expiry, unchanged }: EventDetail,
 ) {
     let author = txn.caller.author().unwrap_or_else(|| implied_author(origin, command));
-    let id = txn.audit_id(txn.index());
-    let mut detail = AuditDetail { actor, author, expiry, resource, values, text, changes: Vec::new(), unchanged };
-    if let Some(changes) = changes(txn, command) {
-        detail.changes = changes;
-    } else {
-        // Storing the changes would have the same result, because an actor's entries are shortened in order.
-        for older in txn.indexes.audit_details.entries_before(&detail.actor, id) {
-            shorten(txn, older);
-        }
-        detail = detail.shortened();
+    let detail =
+        AuditDetail { actor, author, expiry, resource, values, text, changes: changes(txn, command), unchanged };
+    let mut stored = StoredDetail::new(&detail);
+    if stored.json().len() > MAX_ENTRY_BYTES && txn.has_current_rules() {
+        stored = StoredDetail::new(&AuditDetail { changes: Vec::new(), ..detail });
     }
-    txn.put::<AuditDetails>(id, StoredDetail::new(&detail));
+    txn.put::<AuditDetails>(txn.audit_id(txn.index()), stored);
     while let Some(oldest) = txn.indexes.audit_details.excess()
         && shorten(txn, oldest)
     {}
@@ -94,19 +89,20 @@ fn implied_author(origin: Option<&Origin>, command: Option<&Command>) -> AuditAu
     }
 }
 
-/// Returns the changes to all audited records, whichever command wrote them, or `None` if the log has no room for them.
-fn changes(txn: &Transaction, command: Option<&Command>) -> Option<Vec<AuditChange>> {
+/// Returns the changes to all audited records, whichever command wrote them.
+fn changes(txn: &Transaction, command: Option<&Command>) -> Vec<AuditChange> {
     // These are too large or too frequent, and their text describes them fully.
     if matches!(command, Some(Command::Import { .. } | Command::RegisterWithKey { .. } | Command::Logout { .. })) {
-        return Some(Vec::new());
+        return Vec::new();
     }
     let is_later = |number| !FIRST.contains(&number) && !crate::previous_release::is_retired(txn, number);
     let later = lifecycle::DECLARATIONS.iter().filter(|table| is_later(table.number));
     // Only `dns set-domain` changes the base domain without also storing it as a setting.
     let is_dns_edit = matches!(command, Some(Command::EditDns { .. }));
     let has_scim_groups = txn.has_current_rules() && txn.written_keys::<DirectoryGroups>().next().is_some();
-    if has_scim_groups && txn.indexes.audit_details.is_too_large(changed_group_bytes(txn)) {
-        return None;
+    // Don't build changes that would not be stored.
+    if has_scim_groups && changed_group_bytes(txn) > MAX_ENTRY_BYTES {
+        return Vec::new();
     }
     let members = txn.written_keys::<Users>().take_while(|_| has_scim_groups).flat_map(|id| member_changes(txn, id));
     let is_repeated = |number| match number {
@@ -117,7 +113,7 @@ fn changes(txn: &Transaction, command: Option<&Command>) -> Option<Vec<AuditChan
     };
     let tables = FIRST.into_iter().filter(|number| !is_repeated(*number)).filter_map(lifecycle::of).chain(later);
     let changes = tables.filter_map(|table| table.audit.as_ref()).flat_map(|compare| compare(txn));
-    Some(members.chain(changes).chain(audit::policy::changes(txn)).collect())
+    members.chain(changes).chain(audit::policy::changes(txn)).collect()
 }
 
 /// Returns a lower bound for the size of all [`member_changes`].

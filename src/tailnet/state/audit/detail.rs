@@ -13,6 +13,8 @@ use std::fmt;
 
 /// The maximum size of the details that have changes or text. They are held in memory and in each snapshot.
 const MAX_BYTES: usize = 16 << 20;
+/// A larger entry is stored without its changes. Making room for them could shorten all earlier entries of its actor.
+pub(super) const MAX_ENTRY_BYTES: usize = MAX_BYTES / 2;
 
 /// The values of a field before and after a command. `null` means that the field was unset or its target didn't exist.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -158,24 +160,21 @@ impl DetailIndex {
         largest??.1.get_min().copied()
     }
 
-    /// Returns true if details of this size would be shortened before those of any other actor.
-    pub fn is_too_large(&self, bytes: usize) -> bool {
-        bytes > MAX_BYTES.max(self.bytes)
-    }
-
-    /// Returns an actor's entries that are older than `id`, and that can be shortened.
-    pub fn entries_before(&self, actor: &Actor, id: u64) -> Vec<u64> {
-        self.by_actor.get(actor).map(|(_, ids)| ids.range(..id).copied().collect()).unwrap_or_default()
+    /// Counts bytes against an actor's share, and returns the actor's entries.
+    pub(super) fn charge(&mut self, actor: Actor, size: usize) -> &mut OrdSet<u64> {
+        let (bytes, ids) = self.by_actor.get_or_default(actor);
+        *bytes += size;
+        self.bytes += size;
+        ids
     }
 }
 
 pub(crate) fn reindex(ix: &mut Indexes, id: &u64, old: Option<&StoredDetail>, new: Option<&StoredDetail>) {
-    reindex_encoded(ix, id, old.map(StoredDetail::json), new.map(StoredDetail::json));
-}
-
-pub(crate) fn reindex_encoded(ix: &mut Indexes, id: &u64, old: Option<&str>, new: Option<&str>) {
     let index = &mut ix.audit_details;
-    let charge = |json: &str| StoredDetail::charged_actor(json).map(|actor| (actor, json.len()));
+    let charge = |detail: &StoredDetail| {
+        let actor: Actor = serde_json::from_str(StoredDetail::charged_actor(detail.json())?).ok()?;
+        Some((actor, detail.json().len()))
+    };
     if let Some((actor, size)) = old.and_then(charge)
         && let Some((bytes, mut ids)) = index.by_actor.remove(&actor)
     {
@@ -186,10 +185,7 @@ pub(crate) fn reindex_encoded(ix: &mut Indexes, id: &u64, old: Option<&str>, new
         }
     }
     if let Some((actor, size)) = new.and_then(charge) {
-        let (bytes, ids) = index.by_actor.get_or_default(actor);
-        ids.insert(*id);
-        *bytes += size;
-        index.bytes += size;
+        index.charge(actor, size).insert(*id);
     }
 }
 

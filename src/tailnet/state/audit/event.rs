@@ -199,6 +199,9 @@ fn printable(text: &str) -> impl Iterator<Item = char> {
 
 /// Truncates a field and replaces control characters, so that it is safe to print on a terminal.
 pub(crate) fn sanitize(text: &str) -> String {
+    if text.len() <= MAX_TEXT && text.bytes().all(|byte| matches!(byte, b' '..=b'~')) {
+        return text.into();
+    }
     let shown = printable(text);
     match text.chars().count() {
         0..=MAX_TEXT => shown.collect(),

@@ -1,5 +1,6 @@
 //! The audit log: who changed what, and when.
 
+pub(crate) mod bulk_index;
 pub(crate) mod changes;
 pub(crate) mod detail;
 pub(crate) mod event;
@@ -9,15 +10,17 @@ pub(crate) mod quota;
 pub(crate) mod range;
 pub(crate) mod revoking;
 pub(crate) mod stored_detail;
+mod stored_record;
 pub(crate) mod values;
 pub mod wording;
 
-use crate::index::Indexes;
+use crate::index::{Indexes, move_member};
 use crate::ordered::{OrdMap, OrdSet};
 use crate::{Owner, Time, UserId};
-use memchr::memmem::FinderRev;
 use serde::{Deserialize, Serialize};
-use std::sync::LazyLock;
+
+/// The action of an entry about a log entry that the replicas have skipped.
+pub(crate) const SKIPPED: &str = "cluster.skipped";
 
 /// The author and source of a write. Before format 11, it was used only for the audit log.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -185,6 +188,8 @@ impl ListIndex {
 
 pub(super) fn reindex(ix: &mut Indexes, key: &(u64, u64), old: Option<&AuditRecord>, new: Option<&AuditRecord>) {
     let (list, number) = *key;
+    let skipped = |record: &AuditRecord| (record.action == SKIPPED).then_some(record.id);
+    move_member(&mut ix.skipped_entry, old.and_then(skipped), new.and_then(skipped));
     let Some(index) = ix.audit.of(list) else { return };
     if let Some(old) = old {
         index.edit(&old.actor, |numbers| _ = numbers.remove(&number));
@@ -192,15 +197,4 @@ pub(super) fn reindex(ix: &mut Indexes, key: &(u64, u64), old: Option<&AuditReco
     if let Some(new) = new {
         index.edit(&new.actor, |numbers| _ = numbers.insert(number));
     }
-}
-
-/// Indexes a new entry from its JSON. A start does this for every entry, so it only decodes the actor, which is last.
-pub(super) fn index_encoded(ix: &mut Indexes, (list, number): (u64, u64), json: &str) -> serde_json::Result<()> {
-    static FIELD: LazyLock<FinderRev<'_>> = LazyLock::new(|| FinderRev::new(r#","actor":"#));
-    let value = FIELD.rfind(json).map(|start| &json[start + FIELD.needle().len()..]);
-    let actor = value.map(|value| Actor::deserialize(&mut serde_json::Deserializer::from_str(value))).transpose()?;
-    if let Some(index) = ix.audit.of(list) {
-        index.edit(&actor, |numbers| _ = numbers.insert(number));
-    }
-    Ok(())
 }

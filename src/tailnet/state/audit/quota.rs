@@ -4,8 +4,8 @@
 //! much larger overall limit, which bounds memory use regardless of the number of actors. When a list is full, an entry
 //! is evicted from the actor with the most entries.
 
-use super::AuditList;
 use super::event::EventDetail;
+use super::{AuditList, stored_record};
 use crate::apply::{Cause, Transaction};
 use crate::table::AuditTable;
 use crate::{Actor, AuditRecord, ConsoleSession, ConsoleSessionKind, Done, State, audit, log_stream, table};
@@ -20,7 +20,7 @@ pub(crate) fn append(txn: &mut Transaction, cause: Cause, done: &Done, record: A
     let text = detail.text.filter(|_| list == AuditList::Administration);
     audit::changes::store(txn, cause, actor.clone(), EventDetail { text, ..detail });
     if let Some(evicted) = txn.indexes.audit.excess(list, actor) {
-        if let Some(id) = txn.tables.audit.get(&(list as u64, evicted)).map(|record| record.id) {
+        if let Some(id) = txn.tables.audit.stored(&(list as u64, evicted)).and_then(|it| it.read(stored_record::id)) {
             txn.delete::<table::AuditDetails>(&id);
             log_stream::count_eviction(txn, id);
         }

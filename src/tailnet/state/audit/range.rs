@@ -1,13 +1,12 @@
 //! Reads the audit log in either order, from a given point. Each entry that is returned must be decoded, so a reader that
 //! skips many should use the narrowest of these methods.
 
-use super::AuditList;
+use super::{AuditList, stored_record};
 use crate::table::compressed::Stored;
 use crate::{AuditRecord, State, Time};
-use memchr::memmem::Finder;
 use std::borrow::Borrow;
 use std::ops::RangeBounds;
-use std::sync::{Arc, LazyLock};
+use std::sync::Arc;
 
 type Key = (u64, u64);
 
@@ -31,7 +30,7 @@ impl State {
     ) -> impl Iterator<Item = AuditRecord> + 'a {
         let lists = AuditList::ALL.map(|list| {
             let entries = self.audit_rows((list as u64, 0)..=(list as u64, u64::MAX)).rev();
-            entries.filter(move |stored| stored.read(|json| action_in(json).is_none_or(is_wanted)))
+            entries.filter(move |stored| stored.read(|json| stored_record::action(json).is_none_or(is_wanted)))
         });
         merge(lists, |id| u64::MAX - id)
     }
@@ -106,10 +105,4 @@ fn merge(
         let heads = lists.iter_mut().filter_map(|list| Some((rank(list.peek()?.id), list)));
         heads.min_by_key(|(rank, _)| *rank)?.1.next()
     })
-}
-
-/// Returns the action of an encoded entry. Quotes in strings are escaped, so the first match is the field.
-fn action_in(json: &str) -> Option<&str> {
-    static FIELD: LazyLock<Finder<'_>> = LazyLock::new(|| Finder::new(r#","action":""#));
-    Some(json[FIELD.find(json.as_bytes())? + FIELD.needle().len()..].split_once('"')?.0)
 }

@@ -2,7 +2,7 @@
 //! replica's start, or of a search.
 
 use super::detail::AuditDetail;
-use crate::{Actor, AuditAuthor, AuditResource, AuditTarget};
+use crate::{AuditAuthor, AuditResource, AuditTarget};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
@@ -51,8 +51,9 @@ impl StoredDetail {
         Some((author, resource.map(|resource| resource.target)))
     }
 
-    /// Returns the actor whose share the details count against, unless [`AuditDetail::shortened`] would remove nothing.
-    pub fn charged_actor(json: &str) -> Option<Actor> {
+    /// Returns the JSON of the actor whose share the details count against, unless [`AuditDetail::shortened`] would remove
+    /// nothing.
+    pub fn charged_actor(json: &str) -> Option<&str> {
         // A start calls this for every entry. The actor is the first field, and the removable ones are the last.
         const SHORT_ENDINGS: [&str; 2] =
             [r#","text":null,"changes":[]}"#, r#","text":null,"changes":[],"unchanged":null}"#];
@@ -60,14 +61,14 @@ impl StoredDetail {
             return None;
         }
         let mut fields = serde_json::Deserializer::from_str(json.strip_prefix(r#"{"actor":"#)?);
-        Actor::deserialize(&mut fields).ok()
+        <&RawValue>::deserialize(&mut fields).ok().map(RawValue::get)
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{AuditChange, AuditValues, NodeId, Time, table};
+    use crate::{Actor, AuditChange, AuditValues, NodeId, Time, table};
     use serde_json::json;
 
     #[test]
@@ -102,8 +103,8 @@ mod tests {
             assert_eq!(StoredDetail::text(json), detail.text);
             assert_eq!(StoredDetail::author_and_target(json), Some((AuditAuthor::Socket, Some(node(17)))));
             assert_eq!(
-                StoredDetail::charged_actor(json).as_ref(),
-                (detail != detail.shortened()).then_some(&detail.actor)
+                StoredDetail::charged_actor(json).map(|actor| serde_json::from_str::<Actor>(actor).unwrap()),
+                (detail != detail.shortened()).then_some(detail.actor)
             );
             assert_eq!([1, 17].map(|id| StoredDetail::may_mention(json, &node(id))), [false, true]);
         }

@@ -1,6 +1,6 @@
 //! A map with the interface of `BTreeMap`.
 
-use super::node::{Child, IsBefore, Node};
+use super::node::{Child, IsBefore, MAX_LEN, Node};
 use std::borrow::Borrow;
 use std::fmt;
 use std::ops::{Bound, Index, RangeBounds};
@@ -116,6 +116,20 @@ impl<K: Ord + Clone, V: Clone> OrdMap<K, V> {
         let old = Node::insert(&mut self.root, key, value);
         self.len += usize::from(old.is_none());
         old
+    }
+
+    /// Inserts entries in ascending order. It is several times faster than `extend` if they follow all existing keys.
+    pub fn extend_sorted(&mut self, mut entries: impl ExactSizeIterator<Item = (K, V)>) {
+        while entries.len() >= MAX_LEN {
+            let leaf: Vec<_> = entries.by_ref().take(MAX_LEN).collect();
+            if self.get_max().into_iter().chain(&leaf).is_sorted_by(|a, b| a.0 < b.0) {
+                self.len += leaf.len();
+                Node::append(&mut self.root, leaf);
+            } else {
+                self.extend(leaf);
+            }
+        }
+        self.extend(entries);
     }
 
     pub fn remove<Q: Ord + ?Sized>(&mut self, key: &Q) -> Option<V>

@@ -4,7 +4,7 @@ use std::borrow::Borrow;
 use std::sync::Arc;
 
 /// A write copies one node on each level, so nodes are small.
-const MAX_LEN: usize = 16;
+pub const MAX_LEN: usize = 16;
 const MIN_LEN: usize = 4;
 
 /// A subtree and the lower bound of its keys. The bound of the leftmost subtree on each level has no meaning.
@@ -127,10 +127,36 @@ impl<K: Ord + Clone, V: Clone> Node<K, V> {
         let root = Arc::make_mut(root.get_or_insert_with(|| Arc::new(Self::Leaf(Vec::new()))));
         let old = root.insert_below(key, value);
         if let Some(right) = root.split() {
-            let left = std::mem::replace(root, Self::Leaf(Vec::new()));
-            *root = Self::Branch(vec![left.into_child(), right]);
+            root.grow(right);
         }
         old
+    }
+
+    /// Adds a leaf whose keys are ascending, and higher than all others.
+    pub fn append(root: &mut Option<Arc<Self>>, entries: Vec<(K, V)>) {
+        let leaf = Self::Leaf(entries).into_child();
+        let Some(root) = root.as_mut().map(Arc::make_mut) else { return *root = Some(leaf.1) };
+        if let Some(right) = root.append_below(leaf) {
+            root.grow(right);
+        }
+    }
+
+    /// Returns this node's new sibling, if it has no room for the leaf.
+    fn append_below(&mut self, leaf: Child<K, V>) -> Option<Child<K, V>> {
+        let Self::Branch(children) = self else { return Some(leaf) };
+        let last = children.len() - 1;
+        let right = match &*children[last].1 {
+            Self::Leaf(_) => leaf,
+            Self::Branch(_) => Arc::make_mut(&mut children[last].1).append_below(leaf)?,
+        };
+        children.push(right);
+        self.split()
+    }
+
+    /// Adds a level above the root and its new sibling.
+    fn grow(&mut self, right: Child<K, V>) {
+        let left = std::mem::replace(self, Self::Leaf(Vec::new()));
+        *self = Self::Branch(vec![left.into_child(), right]);
     }
 
     fn insert_below(&mut self, key: K, value: V) -> Option<V> {

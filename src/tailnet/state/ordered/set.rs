@@ -46,6 +46,11 @@ impl<T: Ord + Clone> OrdSet<T> {
         self.0.insert(member, ()).is_none()
     }
 
+    /// See [`OrdMap::extend_sorted`].
+    pub fn extend_sorted(&mut self, members: Vec<T>) {
+        self.0.extend_sorted(members.into_iter().map(|member| (member, ())));
+    }
+
     pub fn remove(&mut self, member: &T) -> bool {
         self.0.remove(member).is_some()
     }

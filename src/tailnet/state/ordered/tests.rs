@@ -55,6 +55,34 @@ fn behaves_like_a_btree_map_while_it_grows_and_shrinks() {
 }
 
 #[test]
+fn sorted_runs_mix_with_other_writes() {
+    let mut rng = StdRng::seed_from_u64(1);
+    let (mut map, mut model) = (OrdMap::default(), BTreeMap::new());
+    for step in 0..300 {
+        let (earlier, earlier_model) = (map.clone(), model.clone());
+        let end = model.keys().next_back().map_or(0, |last| last + 1);
+        let start = if step % 5 == 4 { rng.random_range(0..=end) } else { end };
+        let run = (start..start + rng.random_range(0..70)).map(|key| (key, step));
+        map.extend_sorted(run.clone());
+        model.extend(run);
+        let first = rng.random_range(0..=end + 70);
+        for key in first..first + rng.random_range(0..40) {
+            assert_eq!(map.remove(&key), model.remove(&key));
+        }
+        assert_eq!(map.get(&start), model.get(&start));
+        if step % 10 == 0 {
+            assert_same(&map, &model, &mut rng, end + 1);
+            let changed = (0..end + 70).filter(|key| model.get(key) != earlier_model.get(key));
+            assert_eq!(BTreeSet::from_iter(map.changed_keys(&earlier)), changed.collect());
+        }
+    }
+    for (key, value) in model {
+        assert_eq!(map.remove(&key), Some(value));
+    }
+    assert!(map.is_empty());
+}
+
+#[test]
 fn comparing_versions_skips_what_they_share() {
     let mut map = OrdMap::default();
     (0..10_000).for_each(|key| _ = map.insert(key, 0));

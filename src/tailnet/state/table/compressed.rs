@@ -109,8 +109,13 @@ impl<K: SerialKey, R: Serialize + DeserializeOwned> Compressed<K, R> {
     /// Rewrites the block of a former record once half of it is unused, so that a few records can't retain much memory.
     fn release(&mut self, old: &Stored<K, R>) {
         let Block::Packed { keys, size, .. } = &*old.block else { return };
-        let remaining = self.rows.range(keys.clone()).filter(|(_, stored)| Arc::ptr_eq(&stored.block, &old.block));
-        if remaining.map(|(_, stored)| stored.bytes.len()).sum::<usize>() * 2 < *size {
+        let mut remaining = self.rows.range(keys.clone()).filter(|(_, stored)| Arc::ptr_eq(&stored.block, &old.block));
+        let mut used = 0;
+        let is_half_used = remaining.any(|(_, stored)| {
+            used += stored.bytes.len();
+            2 * used >= *size
+        });
+        if !is_half_used {
             self.pack(keys.clone());
         }
     }
@@ -135,9 +140,7 @@ impl<K: SerialKey, R: Serialize + DeserializeOwned> Compressed<K, R> {
         let (Some((first, _)), Some((last, _))) = (members.first(), members.last()) else { return };
         let packed = zstd::bulk::compress(text.as_bytes(), 1).expect("compressing to memory should not fail");
         let block = Arc::new(Block::Packed { keys: *first..=*last, size: text.len(), packed: packed.into() });
-        for (key, bytes) in members {
-            self.rows.insert(key, Stored::new(block.clone(), bytes));
-        }
+        self.rows.extend_sorted(members.into_iter().map(|(key, bytes)| (key, Stored::new(block.clone(), bytes))));
     }
 }
 

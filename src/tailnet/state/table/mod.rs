@@ -38,6 +38,7 @@ use quorumscale_util::small_map::SmallMap;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::borrow::Borrow;
+use std::io;
 use std::sync::Arc;
 
 type ByKey<K, R> = OrdMap<K, Arc<R>>;
@@ -392,7 +393,29 @@ pub(super) fn stored_key<T: Table>(key: &T::Key) -> Vec<u8> {
 /// Encodes a record for storage.
 pub(super) fn stored_value<R: Serialize + ?Sized>(record: &R) -> Vec<u8> {
     // Growing the buffer from a small size would copy a node's record four times.
-    let mut value = Vec::with_capacity((4 * size_of_val(record)).max(128));
+    let mut value = Output(Vec::with_capacity((4 * size_of_val(record)).max(128)));
     serde_json::to_writer(&mut value, record).expect("records should serialize to JSON");
-    value
+    value.0
+}
+
+/// A buffer for JSON. Most writes are one byte of punctuation, for which `Vec` would call `memcpy`.
+struct Output(Vec<u8>);
+
+impl io::Write for Output {
+    #[inline]
+    fn write_all(&mut self, bytes: &[u8]) -> io::Result<()> {
+        match bytes {
+            [byte] => self.0.push(*byte),
+            _ => self.0.extend_from_slice(bytes),
+        }
+        Ok(())
+    }
+
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.write_all(bytes).map(|()| bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
 }

@@ -146,16 +146,15 @@ fn add_members(world: &mut World, count: usize) -> (Vec<UserId>, Vec<u64>) {
 }
 
 #[test]
-fn membership_changes_beyond_the_audit_limit_are_shortened() {
+fn oversized_audit_entry_does_not_shorten_earlier_ones() {
     let mut world = connected();
     let (users, members) = add_members(&mut world, 70);
     put_group(&mut world, None, "small", &members);
     let earlier = world.state.index();
     assert!(!world.state.audit_changes(earlier).is_empty());
     put_group(&mut world, None, &"a".repeat(256 << 10), &members);
-    for id in [earlier, world.state.index()] {
-        assert!(world.state.audit_facts(id).unwrap().changes.is_empty());
-    }
+    assert!(world.state.audit_facts(world.state.index()).unwrap().changes.is_empty());
+    assert!(!world.state.audit_changes(earlier).is_empty());
     assert!(users.iter().all(|id| world.state.user(*id).unwrap().access.groups.len() == 2));
 }
 
