@@ -56,6 +56,7 @@ use quorumscale_limits::Limits;
 use quorumscale_netmap::Hub;
 use quorumscale_operations::id_token;
 use quorumscale_policy::CompiledPolicies;
+use quorumscale_state::DnsName;
 use quorumscale_util::live::Live;
 use std::sync::Arc;
 use tokio::sync::{Semaphore, watch};
@@ -92,7 +93,7 @@ pub struct Options {
 /// Must be called from a Tokio runtime, because it spawns a task that watches the cluster until the router is dropped.
 pub fn router(options: Options) -> Router {
     let issuer = id_token::Issuer::new(options.cluster.clone(), options.server_url.clone(), Live::default());
-    let default = machine_router(&options, issuer.clone(), Live::default());
+    let default = machine_router(&options, issuer.clone(), Live::default(), Live::default());
     router_with(options, issuer, default, None)
 }
 
@@ -117,9 +118,15 @@ pub fn router_with(
     routes(shared).merge(well_known::router(issuer))
 }
 
-/// Returns the endpoints that a tailnet serves inside Noise connections.
-pub fn machine_router(options: &Options, issuer: Arc<id_token::Issuer>, provider: Live<Option<DnsProvider>>) -> Router {
-    machine::router(options, issuer, provider)
+/// Returns the endpoints that a tailnet serves inside Noise connections. Its nodes get no certificate that could cover
+/// one of `server_names`.
+pub fn machine_router(
+    options: &Options,
+    issuer: Arc<id_token::Issuer>,
+    provider: Live<Option<DnsProvider>>,
+    server_names: Live<Vec<DnsName>>,
+) -> Router {
+    machine::router(options, issuer, provider, server_names)
 }
 
 fn routes(shared: Arc<Shared>) -> Router {

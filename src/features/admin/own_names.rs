@@ -1,13 +1,13 @@
-//! Finds published names that a replica's configuration has since made one of the server's own.
+//! Finds stored names and domains that a replica's configuration has since overlapped with the server's own names.
 //!
-//! An ingress never forwards those names. Each replica has its own configuration, and public DNS leads visitors to all
+//! An ingress never forwards the server's names. Each replica has its own configuration, and public DNS leads visitors to all
 //! of them, so the responding replica's configuration is not enough.
 
 use crate::Options;
 use quorumscale_cluster::Cluster;
 use quorumscale_cluster::calls::Call;
 use quorumscale_config::{Config, LiveConfig, ServerUrl, key};
-use quorumscale_state::{IngressHealth, ReplicaId, State as View};
+use quorumscale_state::{DnsName, IngressHealth, ReplicaId, State as View, TailnetId};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -78,6 +78,17 @@ pub fn serve(cluster: &Cluster, config: LiveConfig) {
 /// Returns the reason that this replica doesn't forward a name, and the fix.
 pub fn local_problem(config: &Config, name: &str) -> Option<String> {
     config.own_names().find(|(own, _)| own.eq_ignore_ascii_case(name)).map(|(_, setting)| explain(name, setting))
+}
+
+/// Returns the server's names for which a tailnet's nodes must not get a certificate. `root` is the default tailnet.
+pub fn protected_from(tailnet: TailnetId, root: &View, config: &Config) -> Vec<DnsName> {
+    // An operator may trust the name of their own node, which forwards to the console with "tailscale serve".
+    let is_protected = |setting: &str| !tailnet.is_default() || setting != key::TRUSTED_HOSTS.name();
+    let local = config.own_names().filter(|(_, setting)| is_protected(setting)).map(|(name, _)| name);
+    // A node can send its request to any replica, so the other replicas' names count too.
+    let urls = Vec::from_iter(root.access_reports().filter_map(|(_, it)| it.server_url.parse::<ServerUrl>().ok()));
+    let relays = root.replicas().filter_map(|replica| Some(replica.relay.as_ref()?.host_name.as_str()));
+    local.chain(urls.iter().map(ServerUrl::host)).chain(relays).filter_map(|name| name.parse().ok()).collect()
 }
 
 fn has_funnel_name(options: &Options, view: &View) -> bool {

@@ -4,6 +4,7 @@ use crate::{StartError, client_settings, identity_providers, routers};
 use axum::Router;
 use futures::FutureExt;
 use futures::future::{BoxFuture, Shared};
+use quorumscale_admin::own_names;
 use quorumscale_api::PolicyMode;
 use quorumscale_api::gateway::TailnetApi;
 use quorumscale_api::types::LocalSettings;
@@ -21,7 +22,7 @@ use quorumscale_netmap::{ClientSettings, Hub};
 use quorumscale_oidc::Oidc;
 use quorumscale_operations::id_token::Issuer;
 use quorumscale_settings::TailnetSettings;
-use quorumscale_state::{State, TailnetId, Time};
+use quorumscale_state::{DnsName, State, TailnetId, Time};
 use quorumscale_tailcfg::DerpMap;
 use quorumscale_util::boxed;
 use quorumscale_util::live::Live;
@@ -59,6 +60,7 @@ pub(crate) struct Site {
     pub control: quorumscale_control::Options,
     machine: OnceLock<Router>,
     dns_provider: Live<Option<DnsProvider>>,
+    server_names: Live<Vec<DnsName>>,
     pub api_parts: (quorumscale_api::Options, LocalSettings),
     api: OnceLock<Arc<TailnetApi>>,
     providers: Shared<BoxFuture<'static, Providers>>,
@@ -192,6 +194,8 @@ impl Site {
             &stop,
             quorumscale_controllers::dns_challenges::run(cluster.clone(), dns_provider.clone(), local.dns.clone()),
         );
+        let (root, shared, id) = (common.tailnets.root().clone(), common.live.clone(), cluster.tailnet());
+        let server_names = Live::new(move || own_names::protected_from(id, &root.view(), &shared.borrow()));
         let subject = routers::id_token_subject(settings, cluster.clone());
         Arc::new(Self {
             issuer: Issuer::new(cluster.clone(), server_url.clone(), subject),
@@ -209,6 +213,7 @@ impl Site {
             config: live,
             machine: OnceLock::new(),
             dns_provider,
+            server_names,
             api_parts: (api, local),
             api: OnceLock::new(),
             providers,
@@ -225,8 +230,14 @@ impl Site {
     }
 
     pub fn machine(&self) -> Router {
-        let start =
-            || quorumscale_control::machine_router(&self.control, self.issuer.clone(), self.dns_provider.clone());
+        let start = || {
+            quorumscale_control::machine_router(
+                &self.control,
+                self.issuer.clone(),
+                self.dns_provider.clone(),
+                self.server_names.clone(),
+            )
+        };
         self.machine.get_or_init(|| self.control.cluster.account().map_or_else(start, |it| it.charging(start))).clone()
     }
 

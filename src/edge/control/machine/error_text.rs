@@ -90,6 +90,7 @@ mod tests {
             &PublishBusy::Server,
             &SetDnsError::Interrupted,
             &SetDnsError::ProviderChanged,
+            &SetDnsError::ServerName,
         ];
         for error in errors {
             assert!(error.to_string().chars().count() <= SHOWN, "{error}");

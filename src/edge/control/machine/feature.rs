@@ -63,7 +63,12 @@ pub(super) async fn endpoint(
     let has_certificates = publisher.certificates.get() != Certificates::Nowhere;
     let obstacle = match (request.feature.as_str(), node) {
         ("serve", _) if !has_certificates => Some(NO_CERTIFICATES.to_owned()),
-        ("serve", Some(node)) => view.check_certificate_access(node, now(&view)).err().map(|denied| denied.to_string()),
+        ("serve", Some(node)) => match view.check_certificate_access(node, now(&view)) {
+            Ok(()) => {
+                view.domain_name(node).and_then(|name| publisher.check_name(&name).err()).map(|it| it.to_string())
+            }
+            Err(denied) => Some(denied.to_string()),
+        },
         ("funnel", _) if !view.is_funnel_enabled() => Some(FunnelDenied::Disabled.to_string()),
         ("funnel", Some(node)) => funnel_obstacles(&view, &publisher.policies, node, has_certificates),
         ("serve" | "funnel", None) => return (StatusCode::NOT_FOUND, "node not found").into_response(),

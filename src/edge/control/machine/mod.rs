@@ -60,6 +60,7 @@ use quorumscale_dns::provider::DnsProvider;
 use quorumscale_limits::{FailureLimiter, Limits};
 use quorumscale_netmap::Hub;
 use quorumscale_operations::id_token::Issuer;
+use quorumscale_state::DnsName;
 use quorumscale_util::live::Live;
 use std::sync::Arc;
 
@@ -67,7 +68,12 @@ use std::sync::Arc;
 const MAX_CERTIFICATE_REQUEST: usize = 4096;
 
 /// Returns a router for all endpoints. Requests must carry a [`ClientMachine`] extension.
-pub(super) fn router(options: &Options, issuer: Arc<Issuer>, provider: Live<Option<DnsProvider>>) -> Router {
+pub(super) fn router(
+    options: &Options,
+    issuer: Arc<Issuer>,
+    provider: Live<Option<DnsProvider>>,
+    server_names: Live<Vec<DnsName>>,
+) -> Router {
     let cluster = &options.cluster;
     let server_url = options.server_url.clone();
     let logins = LoginWaiters::spawn(cluster);
@@ -106,6 +112,7 @@ pub(super) fn router(options: &Options, issuer: Arc<Issuer>, provider: Live<Opti
             options.policies.clone(),
             Live::new(move || hub.certificates()),
             provider,
+            server_names,
             options.limits,
         ))
         .merge(id_token::router(cluster, issuer, options.limits))
@@ -150,11 +157,19 @@ fn certificates(
     policies: Arc<quorumscale_policy::CompiledPolicies>,
     certificates: Live<Certificates>,
     provider: Live<Option<DnsProvider>>,
+    server_names: Live<Vec<DnsName>>,
     limits: Limits,
 ) -> Router {
     let lookups = LookupLimiter::new(cluster, limits, "DNS records");
-    let publisher =
-        Publisher { cluster: cluster.clone(), policies, lookups, certificates, provider, limiter: Default::default() };
+    let publisher = Publisher {
+        cluster: cluster.clone(),
+        policies,
+        lookups,
+        certificates,
+        provider,
+        server_names,
+        limiter: Default::default(),
+    };
     Router::new()
         .route("/machine/set-dns", post(set_dns::endpoint))
         .route("/machine/feature/query", post(feature::endpoint))

@@ -427,6 +427,7 @@ async fn slow_update_keeps_another_hosts_challenge() {
         Certificates::Command(file("publish"), Default::default()).into(),
         Default::default(),
         Default::default(),
+        Default::default(),
     );
     let second = async {
         while !file("publish.started").exists() {
@@ -438,6 +439,34 @@ async fn slow_update_keeps_another_hosts_challenge() {
     assert_eq!(tokio::time::timeout(Duration::from_secs(60), both).await.unwrap(), (StatusCode::OK, StatusCode::OK));
     let expected = format!("_acme-challenge.shop.tailnet.internal {} {}\n", "4".repeat(43), "5".repeat(43));
     assert_eq!(std::fs::read_to_string(file("publish.record")).unwrap(), expected);
+}
+
+#[tokio::test]
+async fn no_certificate_covers_a_name_of_the_server() {
+    let world = World::new().await;
+    let node = world.node(BobsLaptop);
+    let body = record(&node, BobsLaptop.node_key()).to_string();
+    let query = json!({"Feature": "serve", "NodeKey": BobsLaptop.node_key()}).to_string();
+    for (host, is_denied) in [
+        ("bobslaptop.tailnet.internal", true),
+        ("vpn.bobslaptop.tailnet.internal", true),
+        ("not-bobslaptop.tailnet.internal", false),
+    ] {
+        let names: Vec<quorumscale_state::DnsName> = vec![host.parse().unwrap()];
+        let router = certificates(
+            &world.cluster,
+            Default::default(),
+            Certificates::NameServer.into(),
+            Default::default(),
+            names.into(),
+            Default::default(),
+        );
+        let response = post(&router, BobsLaptop.machine(), "/machine/set-dns", body.clone()).await;
+        assert_eq!(response.status.as_u16(), if is_denied { 403 } else { 200 }, "{host}: {}", response.text);
+        assert_eq!(world.cluster.view().acme_challenges(node.id).is_empty(), is_denied, "{host}");
+        let response = post(&router, BobsLaptop.machine(), "/machine/feature/query", query.clone()).await;
+        assert_eq!(response.text.contains("the control server uses this name"), is_denied, "{host}");
+    }
 }
 
 #[tokio::test]
@@ -487,6 +516,7 @@ async fn disabled_certificates_suggest_alternative() {
         Certificates::Nowhere.into(),
         Default::default(),
         Default::default(),
+        Default::default(),
     );
     let send = async |path: &str, body: Value| post(&router, BobsLaptop.machine(), path, body.to_string()).await;
     let response = send("/machine/set-dns", json!({})).await;
@@ -526,6 +556,7 @@ async fn funnel_query_names_the_missing_piece() {
         &world.cluster,
         Default::default(),
         Certificates::Nowhere.into(),
+        Default::default(),
         Default::default(),
         Default::default(),
     );
@@ -569,6 +600,7 @@ async fn canceled_requests_start_no_extra_programs() {
         &world.cluster,
         Default::default(),
         Certificates::Command(program, Default::default()).into(),
+        Default::default(),
         Default::default(),
         Default::default(),
     );

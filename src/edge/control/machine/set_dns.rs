@@ -44,6 +44,7 @@ impl IntoResponse for SetDnsError {
         let status = match self {
             Self::NodeNotFound | Self::Write(WriteError::Refused(Refused::NodeNotFound)) => StatusCode::NOT_FOUND,
             Self::Denied(_)
+            | Self::ServerName
             | Self::ForbiddenRecord(_)
             | Self::Write(WriteError::Refused(Refused::Conflict(_)))
             | Self::Write(WriteError::Refused(Refused::Service(ServiceConflict::NotFound(_)))) => StatusCode::FORBIDDEN,

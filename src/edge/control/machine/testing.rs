@@ -53,7 +53,14 @@ pub fn limited_router(cluster: &Cluster, server_url: &str, time_limit: Duration,
     };
     let routes = registrations(registrar)
         .merge(ssh_actions(sessions))
-        .merge(certificates(cluster, Default::default(), Certificates::NameServer.into(), Default::default(), limits))
+        .merge(certificates(
+            cluster,
+            Default::default(),
+            Certificates::NameServer.into(),
+            Default::default(),
+            Default::default(),
+            limits,
+        ))
         .merge(super::stateless_routes())
         .layer(axum::middleware::map_response_with_state(cluster.clone(), super::error_text::prepare));
     super::declared_audit::checked(routes, cluster)

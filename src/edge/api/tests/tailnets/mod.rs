@@ -7,6 +7,7 @@ mod sharing;
 use super::callers::{Secret, sign_in, text, token};
 use super::*;
 use futures::FutureExt;
+use quorumscale_admin::own_names;
 use quorumscale_api::gateway::{HEADER, HostedApis, TailnetApi};
 #[allow(clippy::disallowed_types, reason = "sets up several tailnets")]
 use quorumscale_cluster::tailnets::OpenTailnets;
@@ -110,6 +111,19 @@ async fn server_cannot_move_into_a_tailnets_domain() {
     assert!(refused.problem().1.contains("hs.lab.example.org is in lab.example.org"), "{}", refused.text);
     assert_eq!(host.root.cluster.view().stored_setting("server_url"), None);
     assert_eq!(set("https://hs.example.org").await.status, 200);
+}
+
+#[tokio::test]
+async fn only_the_default_tailnet_gets_certificates_for_trusted_hosts() {
+    let file = "server_url: https://hs.example.org\ntrusted_hosts: [console.example.org]";
+    let (view, config) = (World::new().cluster.view(), quorumscale_config::Config::of_text(file));
+    let is_protected = |tailnet: TailnetId, name: &str| {
+        own_names::protected_from(tailnet, &view, &config).iter().any(|it| it.as_str() == name)
+    };
+    for (tailnet, has_trusted) in [(TailnetId::DEFAULT, false), (TailnetId(1000), true)] {
+        assert!(is_protected(tailnet, "hs.example.org"));
+        assert_eq!(is_protected(tailnet, "console.example.org"), has_trusted);
+    }
 }
 
 #[tokio::test]

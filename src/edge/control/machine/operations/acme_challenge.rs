@@ -10,7 +10,8 @@ use quorumscale_dns::Certificates;
 use quorumscale_dns::provider::{DnsProvider, ProviderError};
 use quorumscale_dns::update::UpdateError;
 use quorumscale_state::{
-    AcmeDigest, AcmeDigestError, CertificateDenied, Command, Node, NodeId, ServiceEdit, ServiceName, State as View,
+    AcmeDigest, AcmeDigestError, CertificateDenied, Command, DnsName, Node, NodeId, ServiceEdit, ServiceName,
+    State as View,
 };
 use quorumscale_tailcfg::NodeKey;
 use quorumscale_util::boxed;
@@ -37,6 +38,8 @@ pub struct Publisher {
     pub certificates: Live<Certificates>,
     /// Takes precedence over `certificates`.
     pub provider: Live<Option<DnsProvider>>,
+    /// The names that the state cannot protect, because they come from a configuration file or from another tailnet.
+    pub server_names: Live<Vec<DnsName>>,
     pub limiter: PublishLimiter,
 }
 
@@ -71,6 +74,8 @@ pub enum SetDnsError {
     NodeNotFound,
     #[error(transparent)]
     Denied(#[from] CertificateDenied),
+    #[error("the control server uses this name or one below it: rename the node or the service to get a certificate")]
+    ServerName,
     #[error(transparent)]
     Busy(#[from] PublishBusy),
     #[error("the server is stopping: try again")]
@@ -107,6 +112,7 @@ impl Publisher {
         // The node may have lost its access or its name while the request waited.
         let view = self.cluster.view();
         let record = request.check(&view, view.node(node.id).ok_or(SetDnsError::NodeNotFound)?, peer)?;
+        self.check_name(record.name.strip_prefix(CHALLENGE_PREFIX).unwrap_or(&record.name))?;
         // The task keeps the permit even if the client cancels its request, because the program keeps running.
         let task = boxed::spawn(self.clone().write(record.clone(), digest, permit));
         task.await.map_err(|_| SetDnsError::Interrupted)??;
@@ -127,6 +133,15 @@ impl Publisher {
         }
         tracing::info!(node = %node.id, name = record.name, "published ACME challenge response");
         Ok(())
+    }
+
+    /// Refuses a name if its certificate or a wildcard could cover one of the server's names.
+    pub fn check_name(&self, name: &str) -> Result<(), SetDnsError> {
+        let name = name.to_ascii_lowercase();
+        match self.server_names.get().iter().any(|host| host.within(&name).is_some()) {
+            true => Err(SetDnsError::ServerName),
+            false => Ok(()),
+        }
     }
 
     /// Stores the response, and sends all responses for the name to the external name server if there is one.
