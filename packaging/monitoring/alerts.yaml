@@ -252,7 +252,7 @@ groups:
       - alert: QuorumscaleConfigurationProblem
         expr: >-
           max by (kind) (quorumscale_status_problem{job="quorumscale",
-          kind=~"settings|settings-differ|initial-settings|policy-file|records-file|certificate-files|preferred-leader|stateful-set-size|clock-off"}) == 1
+          kind=~"settings|settings-differ|initial-settings|own-names|policy-file|records-file|certificate-files|preferred-leader|stateful-set-size|clock-off"}) == 1
         for: 15m
         labels: { severity: warning }
         annotations:

@@ -1,4 +1,4 @@
-//! Reports this replica's health checks in `cluster status` and `apps status`.
+//! Reports this replica's health checks and name conflicts in `cluster status` and `apps status`.
 
 use quorumscale_admin::own_names;
 use quorumscale_apps::{Proxy, TargetHealth};
@@ -27,6 +27,8 @@ pub async fn run(cluster: Cluster, config: LiveConfig, proxy: Proxy) {
             health => Some(format!("cannot serve applications: {}", health.to_string().replace('\n', "; "))),
         };
         cluster.report(Concern::AppUnavailable, problem);
+        let overlaps = if view.is_witness(cluster.id()) { None } else { own_names::overlaps(&view, &config.borrow()) };
+        cluster.report(Concern::OwnNames, overlaps);
     }
 }
 

@@ -75,6 +75,8 @@ pub enum Concern {
     /// This replica cannot connect to a service that another replica reaches.
     Outbound,
     Outside,
+    /// One of this replica's names is in a tailnet's domain, or is a Funnel domain.
+    OwnNames,
     /// Clients of a plain HTTP URL cannot reconnect on port 443.
     PlainHttp,
     PolicyFile,

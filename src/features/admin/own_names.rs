@@ -1,13 +1,16 @@
 //! Finds stored names and domains that a replica's configuration has since overlapped with the server's own names.
 //!
-//! An ingress never forwards the server's names. Each replica has its own configuration, and public DNS leads visitors to all
-//! of them, so the responding replica's configuration is not enough.
+//! An ingress never forwards the server's names. Each replica has its own configuration, and public DNS leads visitors
+//! to all of them, so the responding replica's configuration is not enough.
 
 use crate::Options;
 use quorumscale_cluster::Cluster;
 use quorumscale_cluster::calls::Call;
 use quorumscale_config::{Config, LiveConfig, ServerUrl, key};
-use quorumscale_state::{DnsName, IngressHealth, ReplicaId, State as View, TailnetId};
+use quorumscale_state::setting_rules::check_server_name;
+#[allow(clippy::disallowed_types, reason = "compares the server's names with every tailnet's domain")]
+use quorumscale_state::tailnets::AcrossTailnets;
+use quorumscale_state::{DnsName, IngressHealth, ReplicaId, State as View, TailnetId, funnel_domains};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -78,6 +81,43 @@ pub fn serve(cluster: &Cluster, config: LiveConfig) {
 /// Returns the reason that this replica doesn't forward a name, and the fix.
 pub fn local_problem(config: &Config, name: &str) -> Option<String> {
     config.own_names().find(|(own, _)| own.eq_ignore_ascii_case(name)).map(|(_, setting)| explain(name, setting))
+}
+
+/// Describes the tailnet and Funnel domains that overlap this replica's names, and the fixes. The settings refuse
+/// such a change, but a configuration file can still make it.
+pub fn overlaps(root: &View, config: &Config) -> Option<String> {
+    let mut settings = BTreeMap::<DnsName, &str>::new();
+    for (name, setting) in config.own_names() {
+        if let Ok(name) = name.parse() {
+            settings.entry(name).or_insert(setting);
+        }
+    }
+    let mut problems =
+        Vec::from_iter(settings.into_iter().filter_map(|(name, setting)| in_domain(root, &name, setting)));
+    if root.is_funnel_enabled() {
+        problems.extend(funnel_domains::all(root).filter_map(|(domain, _)| local_problem(config, domain)));
+    }
+    (!problems.is_empty()).then(|| problems.join("; "))
+}
+
+fn in_domain(root: &View, name: &DnsName, setting: &str) -> Option<String> {
+    let (tailnet, effect) = match root.hosted_zone(name.as_str()) {
+        Some(hosted) => {
+            (&**hosted, "whose admins may control the name's DNS records, and whose nodes may not resolve it")
+        }
+        // The default tailnet's admins are operators, who may give the other names a record or a node.
+        None if setting == key::SERVER_URL.name() && check_server_name(root.base_domain(), name.clone()).is_some() => {
+            (root, "whose nodes may not resolve it")
+        }
+        None => return None,
+    };
+    Some(format!(
+        "{name} ({setting}) is in {}, the domain of the tailnet {}, {effect}: change {setting} and restart the \
+         replica, or run \"quorumscale{} dns set-domain DOMAIN\"",
+        tailnet.base_domain(),
+        tailnet.tailnet_name(),
+        tailnet.tailnet_flag()
+    ))
 }
 
 /// Returns the server's names for which a tailnet's nodes must not get a certificate. `root` is the default tailnet.

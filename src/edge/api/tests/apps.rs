@@ -181,6 +181,26 @@ async fn invalid_options_name_the_fix() {
 }
 
 #[tokio::test]
+async fn base_domain_cannot_move_over_an_application() {
+    let (world, ..) = World::with_web_server().await;
+    world.publish_app("wiki", &[]).await;
+    for (method, path, body) in [
+        ("PUT", "/dns/domain", json!({"domain": "wiki.example.org"})),
+        ("PATCH", "/settings", json!({"values": {"dns.base_domain": "wiki.example.org"}})),
+    ] {
+        let refused = world.call(method, path, body).await;
+        assert!(refused.text.contains("the domain of a tailnet"), "{path}: {}", refused.text);
+    }
+    // A file's domain only applies to a new cluster.
+    let file = quorumscale_config::Config::of_text("dns: {base_domain: wiki.example.org}");
+    let (settings, view) =
+        (quorumscale_settings::TailnetSettings::new(world.cluster.clone(), file), world.cluster.view());
+    assert_eq!(settings.config(&view).dns.base_domain, "example.com");
+    let warnings = settings.ignored_file_values(&view);
+    assert!(warnings.iter().any(|it| it.starts_with("dns.base_domain: here ")), "{warnings:?}");
+}
+
+#[tokio::test]
 async fn guest_cannot_add_nodes() {
     let (world, alice, _) = World::with_web_server().await;
     world.ok("POST", "/invites", json!({"name": "gail", "guest": true})).await;

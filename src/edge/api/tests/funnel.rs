@@ -237,6 +237,9 @@ async fn status_reports_published_names_that_became_the_servers_own() {
     report(&world, 1, IngressReport { addresses: Vec::new(), ..ingress_report(1, 7) }).await;
     world.ok("PUT", "/funnel/domains/shop.example.org", json!({"nodeIds": ["2"]})).await;
     assert_eq!(world.ok("GET", "/node/2/details", Value::Null).await["machine"]["funnel"], true);
+    let file = quorumscale_config::Config::of_text("trusted_hosts: [shop.example.org]");
+    let overlaps = quorumscale_admin::own_names::overlaps(&world.cluster.view(), &file).unwrap();
+    assert!(overlaps.starts_with("shop.example.org is one of the server's own names"), "{overlaps}");
     // The conflict doesn't block other changes.
     world.ok("POST", "/apps/wiki", json!({"targets": ["web:81"]})).await;
 }

@@ -114,6 +114,23 @@ async fn server_cannot_move_into_a_tailnets_domain() {
 }
 
 #[tokio::test]
+async fn status_reports_a_file_that_moves_the_server_into_a_tailnets_domain() {
+    let host = Host::new();
+    host.root.ok("POST", "/tailnets", json!({"name": "lab", "domain": "lab.example.org"})).await;
+    let view = host.root.cluster.view();
+    let overlaps = |file: &str| own_names::overlaps(&view, &quorumscale_config::Config::of_text(file));
+    for (file, start, command) in [
+        ("server_url: https://hs.lab.example.org", "hs.lab.example.org (server_url)", "--tailnet lab dns set-domain"),
+        ("trusted_hosts: [Lab.example.org]", "lab.example.org (trusted_hosts)", "--tailnet lab dns set-domain"),
+        ("server_url: https://hs.example.com", "hs.example.com (server_url)", "quorumscale dns set-domain"),
+    ] {
+        let problem = overlaps(file).unwrap();
+        assert!(problem.starts_with(start) && problem.matches(command).count() == 1, "{problem}");
+    }
+    assert_eq!(overlaps("server_url: https://hs.example.org\ntrusted_hosts: [console.example.com]"), None);
+}
+
+#[tokio::test]
 async fn only_the_default_tailnet_gets_certificates_for_trusted_hosts() {
     let file = "server_url: https://hs.example.org\ntrusted_hosts: [console.example.org]";
     let (view, config) = (World::new().cluster.view(), quorumscale_config::Config::of_text(file));
