@@ -193,6 +193,7 @@ fn taking_a_users_rights_names_the_suspended_credentials() {
     let orphans = r#"{"orphans":[
         {"id":"mail-server:smtp","name":"mail.example.com","nodes":{},"reason":"bob has no access","worksUntil":null},
         {"id":"webhook:1","name":"example.com","nodes":{},"reason":"user 9 was deleted","worksUntil":"2030-01-01T00:00:00Z"},
+        {"id":"node:4","name":"db","nodes":{},"reason":"its key is used up","worksUntil":"2030-01-02T00:00:00Z"},
         {"id":"auth-key:7","name":"ci","nodes":{},"reason":"bob has no access","worksUntil":null}]}"#;
     let fake = Fake::new(move |received| match received.line.as_str() {
         "GET /api/v1/orphans" => (200, orphans.into()),
@@ -203,8 +204,8 @@ fn taking_a_users_rights_names_the_suspended_credentials() {
     });
     let warning = "Warning: these credentials are suspended until an admin adopts them: mail-server:smtp, auth-key:7. \
                    See \"headscale users orphans\"\n\
-                   Warning: these credentials stop working within 14 days unless an admin adopts them: webhook:1. \
-                   See \"headscale users orphans\"\n";
+                   Warning: these credentials and nodes stop working within 14 days unless an admin adopts them: \
+                   webhook:1, node:4. See \"headscale users orphans\"\n";
     for line in ["users disable -n bob --force", "users destroy -n bob --force", "users set-role -n bob member"] {
         let output = call(line).at(&fake);
         assert_eq!((output.code, output.err.as_str()), (0, warning), "{line}");

@@ -91,13 +91,13 @@ pub(super) enum Command {
     },
     /// Disable a user, and revoke or transfer everything that they own or created
     Offboard(offboard::Offboard),
-    /// List the credentials that are or will be suspended, with the reason for each
+    /// List the credentials and nodes that stop working unless they are adopted, with the reason for each
     Orphans,
-    /// Replace a credential's secret and take it over, so that it no longer depends on its creator
+    /// Take over a credential and replace its secret, or restore a node's normal key expiry
     Adopt {
-        /// An ID from "users orphans" or "users offboard --dry-run", such as auth-key:7
-        #[arg(value_name = "CREDENTIAL")]
-        credential: String,
+        /// An ID from "users orphans" or "users offboard --dry-run", such as auth-key:7 or node:4
+        #[arg(value_name = "ID")]
+        id: String,
     },
     /// Move everyone from one identity provider to another, with their nodes and keys
     ///
@@ -147,7 +147,7 @@ pub(super) async fn run(context: &mut Context<'_>, command: Command) -> Result<(
         Command::SetEndDate { user, time } => set_end_date(context, &user, time).await,
         Command::MoveProvider(args) => move_provider::run(context, args).await,
         Command::Orphans => orphans::list(context).await,
-        Command::Adopt { credential } => orphans::adopt(context, &credential).await,
+        Command::Adopt { id } => orphans::adopt(context, &id).await,
         Command::Offboard(args) => offboard::run(context, args).await,
     }
 }

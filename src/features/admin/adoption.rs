@@ -23,7 +23,8 @@ pub async fn adopt(
 ) -> Result<Option<String>, OperationError> {
     let id = Adoption::target(credential).ok_or_else(|| {
         OperationError::not_found(format!(
-            "{credential:?} is not a credential: use an ID from \"quorumscale users orphans\", such as auth-key:7"
+            "{credential:?} is not a credential or a node: use an ID from \"quorumscale users orphans\", such as \
+             auth-key:7"
         ))
     })?;
     let view = options.cluster.linearizable().await?;
@@ -41,7 +42,7 @@ pub async fn adopt(
     let hashed = if matches!(id, AssetId::ScimToken(_)) { scim::token(&write) } else { write.secret("key") };
     let (hash, nodes) = (SecretHash::of(&hashed), nodes.unwrap_or_default());
     let adoption = Adoption { credential: credential.into(), prefix: prefix(&write), hash, nodes };
-    write.commit("adopting the credential", credential, PeopleEdit::Adopt(adoption)).await?;
+    write.commit("adopting the orphan", credential, PeopleEdit::Adopt(adoption)).await?;
     let key = |start: &str, prefix: &str| Some(format!("{start}{prefix}-{}", write.secret("key")));
     Ok(match id {
         AssetId::ApiKey(_) => key(api_keys::KEY_START, &prefix(&write)),

@@ -251,6 +251,6 @@ async fn adopts_a_key_with_its_machines_and_a_single_machine() {
     capture(&browser, "adopt-machine").await;
     browser.click("dialog button.main").await;
     browser.shows("Adopted db.", PAGE_TIMEOUT).await;
-    browser.hides("Credentials to adopt", PAGE_TIMEOUT).await;
+    browser.hides("Credentials and machines to adopt", PAGE_TIMEOUT).await;
     assert!(is_kept(1));
 }

@@ -11,7 +11,7 @@ use serde_json::json;
 pub(super) async fn list(context: &mut Context<'_>) -> Result<(), Error> {
     let Orphans { orphans } = fetch(context).await?;
     if orphans.is_empty() {
-        return context.show("No credentials need to be adopted.", &orphans);
+        return context.show("No credentials or nodes need to be adopted.", &orphans);
     }
     let mut table = Table::new(&["ID", "Name", "Reason", "Status"]);
     for Orphan { id, name, reason, works_until, .. } in &orphans {
@@ -26,7 +26,7 @@ pub(super) async fn list(context: &mut Context<'_>) -> Result<(), Error> {
     Ok(())
 }
 
-/// Names the credentials that stop now or later after a user has lost rights, because programs or email depend on them.
+/// Names the credentials and nodes that stop now or later after a user has lost rights, because others depend on them.
 /// The change has already been made, so a failure to list them is ignored.
 pub(in crate::cli::users) async fn warn_of_suspended(context: &mut Context<'_>) {
     let Ok(Orphans { orphans }) = fetch(context).await else { return };
@@ -34,16 +34,20 @@ pub(in crate::cli::users) async fn warn_of_suspended(context: &mut Context<'_>) 
         let ids: Vec<_> =
             orphans.iter().filter(|it| it.works_until.is_some() == works).map(|it| sanitize(&it.id)).collect();
         if !ids.is_empty() {
+            let kinds = match ids.iter().filter(|id| id.starts_with("node:")).count() {
+                0 => "credentials",
+                nodes if nodes == ids.len() => "nodes",
+                _ => "credentials and nodes",
+            };
             let (ids, program) = (ids.join(", "), context.invocation());
-            context.warn(&format!(
-                "these credentials {effect} an admin adopts them: {ids}. See \"{program} users orphans\""
-            ));
+            context
+                .warn(&format!("these {kinds} {effect} an admin adopts them: {ids}. See \"{program} users orphans\""));
         }
     }
 }
 
 async fn fetch(context: &mut Context<'_>) -> Result<Orphans, Error> {
-    context.client()?.call("listing credentials", V1::listOrphans).await
+    context.client()?.call("listing orphans", V1::listOrphans).await
 }
 
 pub(super) async fn adopt(context: &mut Context<'_>, id: &str) -> Result<(), Error> {
@@ -58,7 +62,7 @@ pub(super) async fn adopt(context: &mut Context<'_>, id: &str) -> Result<(), Err
         context.require_confirmation("Adopt it, and keep these nodes beyond its deadline?")?;
         body["nodeIds"] = nodes.keys().cloned().collect();
     }
-    let adopted: Adopted = context.client()?.send("adopting the credential", V1::adoptCredential, &body).await?;
+    let adopted: Adopted = context.client()?.send("adopting the orphan", V1::adoptCredential, &body).await?;
     let message = if id.starts_with("node:") { "Node adopted" } else { "Credential adopted" };
     let Some(secret) = &adopted.secret else { return context.show(message, &adopted) };
     context.show(secret, &adopted)?;

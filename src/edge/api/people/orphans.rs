@@ -1,4 +1,4 @@
-//! The credentials whose creators have left.
+//! The credentials whose creators have left, and the nodes that they added.
 
 use crate::Options;
 use crate::rest::body::Body;
@@ -24,12 +24,18 @@ const MAX_KEPT_NODES: usize = 10_000;
 
 pub(crate) fn operations() -> Vec<Operation> {
     vec![
-        operation!(V1::listOrphans, get, "/orphans", "Lists the credentials that an admin has to adopt", list),
+        operation!(
+            V1::listOrphans,
+            get,
+            "/orphans",
+            "Lists the credentials and nodes that an admin has to adopt",
+            list
+        ),
         operation!(
             V1::adoptCredential,
             post,
             "/orphans/adopt",
-            "Replaces a credential's secret, and resumes it",
+            "Replaces a credential's secret and resumes it, or restores a node's normal key expiry",
             adopt
         )
         .audits(&["credential.adopt"])

@@ -16,7 +16,7 @@ export const CATEGORIES = {
   backup: ["Backups", "database"],
   secret: ["Cluster secret", "lock"],
   console: ["Console sessions", "lock"],
-  credential: ["Adopted credentials", "key"],
+  credential: ["Adoptions", "key"],
   dns: ["DNS", "globe"],
   federatedidentity: ["Federated identities", "key"],
   funnel: ["Funnel", "funnel"],

@@ -1,4 +1,4 @@
-// The credentials whose creators have left.
+// The credentials whose creators have left, and the machines that they added.
 
 import { get, request } from "../../core/api.js";
 import { badge } from "../../ui/badges.js";
@@ -23,12 +23,12 @@ export function orphans(app) {
     if (rows.length === 0) return h("div");
     return section(
       {
-        title: "Credentials to adopt",
+        title: "Credentials and machines to adopt",
         description:
-          "Someone without a right to these credentials may be able to use them. Adopt the ones that you need, and delete the others.",
+          "Someone without a right to these credentials or machines may be able to use them. Adopt the ones that you need, and delete the others.",
         manual: "guides/accounts#adopt-a-leavers-credentials",
       },
-      pagedTable(["Credential", "Reason", "Status", "Actions"], rows, ""),
+      pagedTable(["Name", "Reason", "Status", "Actions"], rows, ""),
     );
   });
 }

@@ -34,7 +34,10 @@ async function lockAlert() {
 async function orphanAlert() {
   const { orphans } = await get("/orphans");
   const link = h("a", { href: "#/keys" }, "Adopt or delete");
-  return orphans.length > 0 && callout("warn", `An admin must review ${count(orphans.length, "credential")}`, link);
+  const machines = orphans.filter(({ id }) => id.startsWith("node:")).length;
+  const credentials = orphans.length - machines;
+  const kinds = [credentials > 0 && count(credentials, "credential"), machines > 0 && count(machines, "machine")];
+  return orphans.length > 0 && callout("warn", `An admin must review ${kinds.filter(Boolean).join(" and ")}`, link);
 }
 
 async function funnelAlert() {
