@@ -41,6 +41,7 @@ impl TailnetSettings {
         let record: SettingValues =
             view.settings().map(|record| super::core_record::values(record)).unwrap_or_default();
         let tolerated = self.resolve(&record).problems;
+        let conflict = domain_conflict_warning(&resolved.problems);
         resolved.problems.retain(|problem| !tolerated.contains(problem));
         if !resolved.problems.is_empty() {
             let note = format!(
@@ -52,7 +53,7 @@ impl TailnetSettings {
             return self.cluster.report(Concern::Settings, Some(note));
         }
         let missing = missing.map(|problem| format!("{problem}. Set it with \"quorumscale settings set\""));
-        let note = missing.or_else(|| self.restored_lists_warning(view));
+        let note = missing.or_else(|| self.restored_lists_warning(view)).or(conflict);
         self.cluster.report(Concern::Settings, note.or_else(|| invalid_dns_warning(&resolved.ignored)));
         if **sender.borrow() != resolved.config {
             tracing::info!(version = view.settings_version(), "applying the cluster's settings");
@@ -60,6 +61,19 @@ impl TailnetSettings {
         // Also if it is the same, because some settings are not part of it.
         sender.send_replace(Arc::new(resolved.config));
     }
+}
+
+/// Describes the keys that don't fit the cluster's domain. The file is valid by itself, so the replica starts.
+fn domain_conflict_warning(problems: &[String]) -> Option<String> {
+    const KEYS: [&str; 2] = ["dns.rfc2136.zone", "dns.authoritative.name_servers"];
+    let conflicts: Vec<_> = problems.iter().filter(|problem| KEYS.iter().any(|key| problem.starts_with(key))).collect();
+    (!conflicts.is_empty()).then(|| {
+        format!(
+            "this replica's file conflicts with the cluster's dns.base_domain, so nodes may not get certificates \
+             ({}). Correct the file and restart the replica, or run \"quorumscale dns set-domain DOMAIN\"",
+            first_few(&conflicts).join("; ")
+        )
+    })
 }
 
 /// Describes the invalid records, name servers and domains, which don't prevent a replica from starting.

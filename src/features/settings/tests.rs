@@ -406,6 +406,30 @@ async fn changes_are_published() {
 }
 
 #[tokio::test]
+async fn status_reports_a_file_that_conflicts_with_the_clusters_domain() {
+    for (key, section) in [
+        ("dns.rfc2136.zone", "rfc2136: {server: 127.0.0.1, zone: example.com, key_name: key, secret: c2VjcmV0}"),
+        (
+            "dns.authoritative.name_servers",
+            "authoritative: {listen_addr: '127.0.0.1:5353', name_servers: [ns.net.example.org]}",
+        ),
+    ] {
+        let first = World::new("dns: {base_domain: net.example.org}");
+        let cluster = &first.settings.cluster;
+        let file = format!("dns: {{base_domain: net.example.com, {section}}}");
+        let second = World::with_files(&file, &[], Some(cluster));
+        let (config, _task) = second.settings.follow();
+        assert_eq!(config.borrow().dns.base_domain, "net.example.org");
+        let note = cluster.reported(quorumscale_cluster::Concern::Settings).unwrap();
+        assert!(note.contains(key) && note.contains("dns set-domain"), "{note}");
+
+        first.set(json!({"dns.base_domain": "net.example.com"})).await.unwrap();
+        let _restarted = second.settings.follow();
+        assert_eq!(cluster.reported(quorumscale_cluster::Concern::Settings), None);
+    }
+}
+
+#[tokio::test]
 async fn initial_settings_are_stored_once() {
     let world = World::new("");
     let path = world.directory.path().join(INITIAL_SETTINGS);
