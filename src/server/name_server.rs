@@ -1,6 +1,7 @@
 //! Starts the authoritative name server of the tailnet's domain.
 
 use super::{StartError, sockets};
+use quorumscale_admin::own_names;
 use quorumscale_cluster::Cluster;
 use quorumscale_config::{Config, LiveConfig};
 use quorumscale_dns::authoritative::{FunnelLookup, NameServer, ZoneSettings, serve_tcp, serve_udp};
@@ -36,8 +37,10 @@ impl NameServerSockets {
         stop: &CancellationToken,
     ) {
         let Self { sockets, zone } = self;
-        let zone = Live::derived(config, move |config| {
-            config.dns.authoritative.as_ref().map_or(&zone, |server| &server.zone).clone()
+        let root = cluster.clone();
+        let zone = Live::derived(config, move |config| ZoneSettings {
+            server_names: own_names::all(&root.view(), config),
+            ..config.dns.authoritative.as_ref().map_or(&zone, |server| &server.zone).clone()
         });
         let (quorum, funnel) = (cluster.quorum(), funnel_lookup(cluster.clone(), policies.clone()));
         let cluster = cluster.clone();

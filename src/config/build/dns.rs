@@ -165,7 +165,7 @@ fn authoritative(reader: &mut Reader, server_url: &ServerUrl, base_domain: &str)
             reader.problem(SERVERS, "", reason);
         }
     }
-    let zone = ZoneSettings { name_servers, certificate_authorities };
+    let zone = ZoneSettings { name_servers, certificate_authorities, server_names: Vec::new() };
     Some(Authoritative { listen_addr, other_listen_addrs: other_listen_addrs.to_vec(), resolvers, zone })
 }
 

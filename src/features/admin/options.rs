@@ -5,7 +5,7 @@ use futures::future::BoxFuture;
 use quorumscale_cluster::Cluster;
 use quorumscale_dns::DnsSettings;
 use quorumscale_policy::{CompiledPolicies, FunnelTarget};
-use quorumscale_state::Time;
+use quorumscale_state::{DnsName, Time};
 use quorumscale_tailcfg::DerpMap;
 use quorumscale_util::live::Live;
 use std::sync::Arc;
@@ -24,6 +24,8 @@ pub struct Options {
     pub has_tls: bool,
     /// The server URL that clients and browsers use.
     pub server_url: Live<String>,
+    /// The server's own names, from [`crate::own_names::all`].
+    pub server_names: Live<Vec<DnsName>>,
     /// Whether people can sign in to the console through an OpenID provider.
     pub has_provider: Live<bool>,
     pub settings: quorumscale_settings::TailnetSettings,

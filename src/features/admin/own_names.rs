@@ -4,13 +4,15 @@
 //! to all of them, so the responding replica's configuration is not enough.
 
 use crate::Options;
+use crate::error::OperationError;
 use quorumscale_cluster::Cluster;
 use quorumscale_cluster::calls::Call;
 use quorumscale_config::{Config, LiveConfig, ServerUrl, key};
+use quorumscale_dns::authoritative::validated_host;
 use quorumscale_state::setting_rules::check_server_name;
 #[allow(clippy::disallowed_types, reason = "compares the server's names with every tailnet's domain")]
 use quorumscale_state::tailnets::AcrossTailnets;
-use quorumscale_state::{DnsName, IngressHealth, ReplicaId, State as View, TailnetId, funnel_domains};
+use quorumscale_state::{DnsName, DnsRecord, IngressHealth, ReplicaId, State as View, TailnetId, funnel_domains};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -123,8 +125,48 @@ fn in_domain(root: &View, name: &DnsName, setting: &str) -> Option<String> {
 /// Returns the server's names for which a tailnet's nodes must not get a certificate. `root` is the default tailnet.
 pub fn protected_from(tailnet: TailnetId, root: &View, config: &Config) -> Vec<DnsName> {
     // An operator may trust the name of their own node, which forwards to the console with "tailscale serve".
-    let is_protected = |setting: &str| !tailnet.is_default() || setting != key::TRUSTED_HOSTS.name();
-    let local = config.own_names().filter(|(_, setting)| is_protected(setting)).map(|(name, _)| name);
+    list(root, config, !tailnet.is_default())
+}
+
+/// Returns the server's names, none of which a hosted tailnet may control. `root` is the default tailnet.
+pub fn all(root: &View, config: &Config) -> Vec<DnsName> {
+    list(root, config, true)
+}
+
+/// Refuses a hosted tailnet's new domain if it contains one of the server's names. The state machine only has the host
+/// of `server_url`.
+pub(crate) fn check_hosted_domain(options: &Options, domain: &str) -> Result<(), OperationError> {
+    // An invalid domain gets its own error when it is applied.
+    let Ok(domain) = domain.parse::<DnsName>() else { return Ok(()) };
+    match options.server_names.get().into_iter().find(|host| host.within(domain.as_str()).is_some()) {
+        Some(host) => Err(OperationError::conflict(format!(
+            "the domain {domain} contains the server's name {host}, which the tailnet's admins could then take over: \
+             choose another domain, such as net.{domain}"
+        ))),
+        None => Ok(()),
+    }
+}
+
+/// Refuses a new or changed record in a hosted tailnet's zone that could divert the server's clients, or validate a
+/// certificate for one of its names.
+pub fn check_record(options: &Options, record: &DnsRecord) -> Result<(), OperationError> {
+    let (view, name) = (options.cluster.view(), &record.name);
+    if view.tailnet().is_none() || name.within(view.base_domain()).is_none() || view.dns().records.contains(record) {
+        return Ok(());
+    }
+    let hosts = options.server_names.get();
+    match hosts.iter().find(|host| *host == name).or_else(|| validated_host(name.as_str(), &hosts)) {
+        Some(host) => Err(OperationError::conflict(format!(
+            "{name} is reserved, because the control server uses the name {host}: choose another name, or ask a \
+             cluster operator to change the tailnet's domain"
+        ))),
+        None => Ok(()),
+    }
+}
+
+fn list(root: &View, config: &Config, includes_trusted: bool) -> Vec<DnsName> {
+    let local = config.own_names().filter(|(_, setting)| includes_trusted || *setting != key::TRUSTED_HOSTS.name());
+    let local = local.map(|(name, _)| name);
     // A node can send its request to any replica, so the other replicas' names count too.
     let urls = Vec::from_iter(root.access_reports().filter_map(|(_, it)| it.server_url.parse::<ServerUrl>().ok()));
     let relays = root.replicas().filter_map(|replica| Some(replica.relay.as_ref()?.host_name.as_str()));

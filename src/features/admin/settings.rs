@@ -110,14 +110,19 @@ pub fn is_editable(options: &Options, principal: &Principal, setting: &Setting) 
     principal.has(permission(setting)) && scope_refusal(options, setting).is_none()
 }
 
-/// Restricts a change of the base domain to admins while nodes can get certificates for names in it.
+/// Restricts a change of the base domain to admins while nodes can get certificates for names in it, and keeps
+/// the server's names out of a hosted tailnet's domain.
 pub fn check_domain_change(
     options: &Options,
     principal: &Principal,
     view: &View,
     changes: &Changes,
 ) -> Result<(), OperationError> {
-    options.settings.validate(view, changes).map_err(refusal)?;
+    let domain = options.settings.config_after(view, changes).map_err(refusal)?.dns.base_domain;
+    // The tailnet's own admins cannot change its domain at all, and must not learn the names from the error.
+    if view.tailnet().is_some() && options.cluster.is_operator() && domain != view.base_domain() {
+        crate::own_names::check_hosted_domain(options, &domain)?;
+    }
     let is_same = changes.value(BASE_DOMAIN).is_some_and(|domain| domain == view.base_domain());
     let has_certificates = options.settings.config(view).dns_settings().certificates != Certificates::Nowhere;
     if has_certificates && !is_same && !principal.has(Permission::Administer) {

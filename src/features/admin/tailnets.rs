@@ -4,7 +4,7 @@ use crate::audit::{AdminActions, admin_action};
 use crate::auth::CLIENT_PREFIX;
 use crate::error::{ErrorKind, OperationError, Reason, unexpected};
 use crate::import::dry_run_result;
-use crate::{Options, revoked_everywhere};
+use crate::{Options, own_names, revoked_everywhere};
 use quorumscale_cluster::WriteContext;
 #[allow(clippy::disallowed_types, reason = "serves cluster operators")]
 use quorumscale_cluster::tailnets::OpenTailnets;
@@ -51,6 +51,7 @@ pub async fn add(
         sealed_key: seal(options, &Sensitive::new(rand::random()))?,
         client: client.map(|id| (id.clone(), SecretHash::of(&secret(&id)))),
     };
+    own_names::check_hosted_domain(options, &new.domain)?;
     let (id, client) = write(options, ctx, "creating the tailnet", TailnetEdit::Create(Box::new(new))).await?;
     Ok((id, client.map(|id| (id.clone(), format!("{CLIENT_PREFIX}{id}-{}", secret(&id))))))
 }
@@ -150,15 +151,19 @@ pub async fn import(
     let prepare = move || {
         let exported = content.open()?;
         let (state, left_out) = terms.apply(&exported, &root)?;
-        Ok((PackedTailnet::of(&state), left_out, Box::new(exported)))
+        Ok((PackedTailnet::of(&state), state.base_domain().to_owned(), left_out, Box::new(exported)))
     };
-    let (content, left_out, exported) = TRANSFERS
+    let (content, domain, left_out, exported) = TRANSFERS
         .run(prepare)
         .await?
         .map_err(|reason: quorumscale_state::tailnets::ExportError| OperationError::conflict(ACTION).because(reason))?;
     let edit = TailnetEdit::Import { content, sealed_key: seal(options, key)?, name, replace };
     let (id, before) = (exported.tailnet_id(), options.cluster.view());
     let replaced = before.hosted(id).cloned();
+    // A replaced tailnet keeps its domain.
+    if replaced.is_none() {
+        own_names::check_hosted_domain(options, &domain)?;
+    }
     let root = if dry_run {
         TRANSFERS.run(move || dry_run_result(&before, &Command::Tailnet(edit)).map(Arc::new)).await??
     } else {

@@ -81,12 +81,14 @@ struct Own {
 impl Common {
     /// Returns the options of a tailnet that uses none of this replica's files.
     fn api(&self, cluster: Cluster, settings: TailnetSettings, live: &LiveConfig) -> quorumscale_api::Options {
+        let root = self.tailnets.root().clone();
         quorumscale_api::Options {
             cluster,
             policies: Arc::default(),
             policy_mode: PolicyMode::Database,
             has_tls: self.file.tls.is_some(),
             server_url: routers::server_url(&self.live),
+            server_names: Live::derived(&self.live, move |config| own_names::all(&root.view(), config)),
             has_provider: Live::derived(live, |config| !config.oidc.is_empty()),
             settings,
             journal: Default::default(),

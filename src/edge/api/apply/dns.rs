@@ -6,6 +6,7 @@ use super::types::{ApplyAction, ApplyRequest, ApplyStep};
 use crate::route::V1;
 use quorumscale_admin::auth::Permission::ManageNetwork;
 use quorumscale_admin::dns::checked_record;
+use quorumscale_admin::own_names;
 use quorumscale_dns::values;
 use quorumscale_state::managed::{self, Kind, record_id};
 use quorumscale_state::revision::Resource;
@@ -55,6 +56,7 @@ fn subject(record: &DnsRecord) -> String {
 }
 
 fn add(planner: &mut Planner<'_>, action: ApplyAction, record: DnsRecord) -> Checked {
+    own_names::check_record(planner.options, &record)?;
     let DnsRecord { name, data, public } = &record;
     let body = json!({
         "name": name.as_str(), "type": data.kind(), "value": data.to_string(), "public": public, "anyDomain": true

@@ -272,6 +272,7 @@ mod tests {
             policy_mode: crate::PolicyMode::Database,
             has_tls: false,
             server_url: "http://127.0.0.1:8080".into(),
+            server_names: Default::default(),
             has_provider: false.into(),
             settings: quorumscale_settings::TailnetSettings::new(
                 cluster.clone(),

@@ -126,6 +126,7 @@ impl World {
             policy_mode,
             has_tls: false,
             server_url: "http://127.0.0.1:8080".into(),
+            server_names: vec!["relay.corp.example.org".parse::<quorumscale_state::DnsName>().unwrap()].into(),
             has_provider: false.into(),
             settings: quorumscale_settings::TailnetSettings::new(
                 cluster.clone(),
@@ -148,6 +149,7 @@ impl World {
             policy_mode: PolicyMode::Database,
             has_tls: true,
             server_url: "https://hs.example.com".into(),
+            server_names: self.options.server_names.clone(),
             has_provider: true.into(),
             settings: self.options.settings.clone(),
             journal: self.options.journal.clone(),

@@ -7,7 +7,7 @@ use crate::auth::Principal;
 use crate::dns::nameservers::update::Update;
 use crate::error::OperationError;
 use crate::settings::{BASE_DOMAIN, check_domain_change, refusal};
-use crate::{Options, write};
+use crate::{Options, own_names, write};
 use quorumscale_cluster::WriteContext;
 use quorumscale_dns::values;
 use quorumscale_settings::{ChangeError, Changes};
@@ -23,6 +23,7 @@ pub async fn add_record(
     any_domain: bool,
 ) -> Result<DnsRecord, OperationError> {
     let record = checked_record(zone, record, any_domain)?;
+    own_names::check_record(options, &record)?;
     edit(options, ctx, "adding the record", DnsEdit::AddRecord(record.clone())).await?;
     Ok(record)
 }

@@ -179,6 +179,45 @@ fn challenges_and_negative_answers_are_not_cached() {
 }
 
 #[test]
+fn hosted_tailnet_cannot_validate_the_servers_names() {
+    use super::super::testing::{apply, apply_in};
+    use quorumscale_state::tailnets::{NewTailnet, TailnetEdit};
+    use quorumscale_state::{Command, DnsEdit, DnsRecord, RecordData};
+    let mut state = state(1);
+    let new = NewTailnet {
+        name: "lab".into(),
+        display_name: String::new(),
+        domain: "lab.example.org".into(),
+        quotas: Default::default(),
+        seed: 0,
+        sealed_key: String::new(),
+        client: None,
+    };
+    apply(&mut state, Command::Tailnet(TailnetEdit::Create(Box::new(new))));
+    let lab = state.find_tailnet("lab").unwrap();
+    let server_names = vec!["hs.lab.example.org".parse().unwrap(), "relay.lab.example.org".parse().unwrap()];
+    let settings = ZoneSettings { server_names, ..settings() };
+    for (labels, kind, value, is_served) in [
+        ("hs", "A", "192.0.2.1", true),
+        ("_acme-challenge.wiki", "TXT", "x", true),
+        ("_acme-challenge.hs", "TXT", "x", false),
+        ("_acme-challenge.relay", "CNAME", "other.example.net", false),
+        ("_acme-challenge", "TXT", "x", false),
+        ("_account._acme-challenge.hs", "TXT", "x", false),
+        ("_validation-persist.hs", "TXT", "x", false),
+    ] {
+        let name = format!("{labels}.lab.example.org.");
+        let record =
+            DnsRecord { name: name.parse().unwrap(), data: RecordData::parse(kind, value).unwrap(), public: true };
+        apply_in(&mut state, lab, Command::EditDns { edit: DnsEdit::AddRecord(record) });
+        let mut query = Message::query();
+        query.queries = vec![Query::query(Name::from_ascii(name.to_ascii_uppercase()).unwrap(), RecordType::ANY)];
+        let zone_data = ZoneData { state: &state, settings: &settings, funnel: &|_, _| None, may_be_behind: false };
+        assert_eq!(respond(&zone_data, &query).answers.len(), usize::from(is_served), "{name}");
+    }
+}
+
+#[test]
 fn stale_replica_gives_no_negative_answers() {
     let (state, settings) = (state(1), settings());
     let code = |name: &str, kind| {

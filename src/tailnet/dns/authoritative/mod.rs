@@ -12,6 +12,7 @@
 //! - A node with access can publish ACME challenges only for its own name: up to 8 at a time, each for an hour.
 //! - A node cannot get a certificate for the name of a DNS record, or for a name that other software trusts, such as
 //!   `wpad`.
+//! - A hosted tailnet's zone has no records that validate a certificate for one of the server's own names.
 //! - The zone is not signed, so an attacker between a CA and the replicas could get a certificate for a node's name.
 //!   Let's Encrypt validates from several networks, and the default CAA record allows no other CA.
 
@@ -23,7 +24,7 @@ mod zone;
 
 pub use serve::{NameServer, serve_tcp, serve_udp};
 
-use quorumscale_state::{Node, State};
+use quorumscale_state::{DnsName, Node, State};
 use std::net::IpAddr;
 
 /// Returns the ingress addresses for a node's name, or `None` if the name is not public.
@@ -36,4 +37,14 @@ pub struct ZoneSettings {
     pub name_servers: Vec<String>,
     /// The CAs in the CAA records. If the list is empty, every CA may issue certificates.
     pub certificate_authorities: Vec<String>,
+    /// The server's own names. They depend on the other replicas, so they are added while the name server runs.
+    pub server_names: Vec<DnsName>,
+}
+
+/// Returns a host that a certificate could cover if a CA validates it with the record `name`, which is in lower case.
+/// That includes a wildcard certificate for a parent domain.
+pub fn validated_host<'a>(name: &str, hosts: &'a [DnsName]) -> Option<&'a DnsName> {
+    // The labels of dns-01 and dns-persist-01. With dns-account-01, another label precedes the first.
+    let (_, domain) = name.rsplit_once("_acme-challenge.").or_else(|| name.rsplit_once("_validation-persist."))?;
+    hosts.iter().find(|host| host.within(domain).is_some())
 }

@@ -12,6 +12,7 @@ pub fn settings() -> ZoneSettings {
     ZoneSettings {
         name_servers: vec!["ns1.example.com".into(), "ns2.example.com".into()],
         certificate_authorities: vec!["letsencrypt.org".into()],
+        server_names: Vec::new(),
     }
 }
 
@@ -77,10 +78,16 @@ pub fn add_service(state: &mut State, name: &str) {
 
 /// Applies a command that must succeed.
 pub fn apply(state: &mut State, command: Command) {
+    apply_in(state, TailnetId::DEFAULT, command);
+}
+
+/// Like [`apply`], in any tailnet.
+pub fn apply_in(state: &mut State, tailnet: TailnetId, command: Command) {
+    let mut envelope: Envelope = command.into();
+    envelope.tailnet = tailnet;
     let sequence = state.index() + 1;
     let request = RequestId { incarnation: 1, sequence, acknowledged: 0 };
     let (format, deadline, time) = (COMMAND_FORMAT, Time(9), Time(1));
-    let proposal =
-        Proposal { format, request, deadline, time, idempotency_key: None, origin: None, envelope: command.into() };
+    let proposal = Proposal { format, request, deadline, time, idempotency_key: None, origin: None, envelope };
     state.apply(sequence, &proposal).outcome.expect("a valid command");
 }

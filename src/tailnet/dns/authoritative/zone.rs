@@ -1,6 +1,6 @@
 //! The records of the zone.
 
-use super::{FunnelLookup, ZoneSettings};
+use super::{FunnelLookup, ZoneSettings, validated_host};
 use hickory_proto::rr::rdata::{CAA, CNAME, NS, SOA, TXT};
 use hickory_proto::rr::{Name, RData, Record, RecordType};
 use quorumscale_state::{AcmeChallenge, DnsName, RecordData, State, Time};
@@ -48,9 +48,20 @@ impl<'a> Zone<'a> {
         if !self.name.zone_of(query_name) {
             return Found::OtherZone;
         }
+        if self.is_reserved(query_name) {
+            return Found::NoName;
+        }
         match (self.built_in(query_name, kind), self.public(query_name, kind)) {
             (found @ Found::Records(_), _) | (found, Found::NoName) | (_, found) => found,
         }
+    }
+
+    /// Returns true if a hosted tailnet could get a certificate for the server with this name. Its records may be older
+    /// than the server's name, or come from an import.
+    fn is_reserved(&self, query_name: &Name) -> bool {
+        let name = query_name.to_ascii().to_ascii_lowercase();
+        self.state.tailnet().is_some()
+            && validated_host(name.trim_end_matches('.'), &self.settings.server_names).is_some()
     }
 
     /// Looks up a name in the records that administrators made public.

@@ -34,7 +34,11 @@ struct Tenant {
 fn options_of(root: &Options, id: TailnetId) -> Options {
     let cluster = root.cluster.tailnets().unwrap().open(id);
     let config = quorumscale_config::settings::Source::for_hosted_tailnet("https://hs.example.net").unwrap();
+    // The server has moved into the domain of the tailnet "moved" since that was created.
+    let mut server_names = root.server_names.get();
+    server_names.push("hs.moved.internal".parse().unwrap());
     Options {
+        server_names: server_names.into(),
         settings: quorumscale_settings::TailnetSettings::new(cluster.clone(), config),
         policies: Arc::default(),
         outbound: root.outbound.public_only(Default::default()),
@@ -141,6 +145,46 @@ async fn only_the_default_tailnet_gets_certificates_for_trusted_hosts() {
         assert!(is_protected(tailnet, "hs.example.org"));
         assert_eq!(is_protected(tailnet, "console.example.org"), has_trusted);
     }
+}
+
+#[tokio::test]
+async fn hosted_domain_cannot_contain_a_name_of_the_server() {
+    const REASON: &str = "contains the server's name relay.corp.example.org";
+    let host = Host::new();
+    for domain in ["Corp.example.org", "relay.corp.example.org"] {
+        let (status, text) = host.root.error("POST", "/tailnets", json!({"name": "corp", "domain": domain})).await;
+        assert!(status == 409 && text.contains(REASON), "{status} {text}");
+    }
+    let lab = host.create("lab").await;
+    for (method, path, body) in [
+        ("PUT", "/dns/domain", json!({"domain": "corp.example.org"})),
+        ("PATCH", "/settings", json!({"values": {"dns.base_domain": "corp.example.org"}})),
+    ] {
+        let refused = lab.world.call(method, path, body.clone()).await;
+        assert!(refused.text.contains(REASON), "{path}: {}", refused.text);
+        let refused = lab.call(method, path, body).await;
+        assert!(refused.status.is_client_error() && !refused.text.contains(REASON), "{path}: {}", refused.text);
+    }
+    lab.world.ok("PUT", "/dns/domain", json!({"domain": "net.corp.example.org"})).await;
+}
+
+#[tokio::test]
+async fn hosted_tailnet_cannot_add_records_for_the_servers_names() {
+    let host = Host::new();
+    let tenant = host.create("moved").await;
+    let record = |labels: &str, kind: &str, value: &str| json!({"name": format!("{labels}.moved.internal"), "type": kind, "value": value, "public": true});
+    for body in [
+        record("hs", "A", "192.0.2.1"),
+        record("HS", "CNAME", "other.example.net"),
+        record("hs", "TXT", "x"),
+        record("_acme-challenge.hs", "TXT", "x"),
+        record("_acme-challenge.hs", "CNAME", "other.example.net"),
+        record("_acme-challenge", "TXT", "x"),
+    ] {
+        tenant.refuses("POST", "/dns/records", body, "the control server uses the name hs.moved.internal").await;
+    }
+    tenant.ok("POST", "/dns/records", record("wiki", "A", "192.0.2.1")).await;
+    tenant.ok("POST", "/dns/records", record("_acme-challenge.wiki", "TXT", "x")).await;
 }
 
 #[tokio::test]
