@@ -186,7 +186,8 @@ class Tailnet:
             included = tests if version == POLICY_VERSIONS - 1 else []
             self.set_policy(policy | {"tests": included, "hosts": {"printer": f"10.200.2.{version + 1}"}})
         added = {"src": ["group:staff"], "dst": [self.tags[0]], "ip": ["tcp:22"]}
-        self.values["edited_policy"] = json.dumps(policy | {"tests": tests, "grants": [*grants, added]}, indent=2)
+        edited = json.dumps(policy | {"tests": tests, "grants": [*grants, added]}, indent=2)
+        self.values["edited_policy_json"] = json.dumps(edited)
 
     def add_applications(self) -> None:
         for n in range(2 * self.scale):
