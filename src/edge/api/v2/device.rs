@@ -31,7 +31,7 @@ pub struct Device {
     expires: Option<String>,
     hostname: String,
     is_ephemeral: bool,
-    /// Always false, because devices cannot be shared between tailnets.
+    /// Always false, because the list omits devices that other tailnets share with this one.
     is_external: bool,
     connected_to_control: bool,
     /// True if several running clients have the device's node key, as after a VM was cloned. Omitted otherwise.

@@ -18,7 +18,7 @@ pub struct Webhook {
     pub created: String,
     pub last_modified: String,
     pub subscriptions: Vec<String>,
-    /// The subscriptions to events that this server never sends, because it has no user approval.
+    /// The subscriptions to events that this server never sends. There are none.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub inactive_subscriptions: Vec<String>,
     /// The signing secret. Only returned when the webhook is created or its secret is rotated.
