@@ -44,7 +44,7 @@ pub(super) struct RouteAccess {
 }
 
 /// The parts of the rules that decide which of a router's routes the viewers in a class may use.
-#[derive(Debug, Default, PartialEq)]
+#[derive(Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct RouteTerms<'v> {
     is_connector: bool,
     /// Each destination that the viewers may send to, its `via` tags, and whether it allows the exit routes.

@@ -184,7 +184,7 @@ impl Destination {
     }
 }
 
-#[derive(Clone, Debug, PartialEq, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) enum DestinationMatch {
     Everything,
     /// The own addresses of the selected nodes and services.

@@ -77,9 +77,19 @@ impl Tailnet {
         Self::with_devices(state, &|node| Device::of(state, node, policy))
     }
 
-    /// Like [`Tailnet::of`], but reuses these nodes, which were extracted from the same state for the policy `old`.
-    pub fn under(&self, state: &State, old: &Policy, new: &Policy) -> Self {
+    /// Like [`Tailnet::of`] the second state and policy, but reuses this tailnet, which is that of the first. The states may
+    /// differ only in what the policy's names mean.
+    pub fn under(&self, [old_state, state]: [&State; 2], [old, new]: [&Policy; 2]) -> Self {
         let is_reusable = old.reads_same_attributes(new);
+        if is_reusable && std::ptr::eq(old_state, state) {
+            let mut tailnet = self.clone();
+            for node in state.app_connectors() {
+                if let Ok(at) = tailnet.devices.binary_search_by_key(&node.id, |device| device.id) {
+                    tailnet.devices[at].connector = new.is_connector(node);
+                }
+            }
+            return tailnet;
+        }
         Self::with_devices(state, &|node| match self.devices.binary_search_by_key(&node.id, |device| device.id) {
             Ok(at) if is_reusable => Device { connector: new.is_connector(node), ..self.devices[at].clone() },
             _ => Device::of(state, node, new),

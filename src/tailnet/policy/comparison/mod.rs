@@ -119,7 +119,7 @@ fn compare_policies(
     let services: BTreeSet<_> = policies.into_iter().flat_map(named_services).collect();
     let states = texts.map(|text| quorumscale_state::policy_names::for_text(state, text));
     let before = Tailnet::of(&states[0], policies[0]);
-    let after = before.under(&states[1], policies[0], policies[1]);
+    let after = before.under([&states[0], &states[1]], policies);
     // Placeholders reveal changes for users and tags that have no node yet, and for services that don't exist yet.
     let [before, after] = [before, after].map(|mut tailnet| {
         tailnet.users.extend(requestable.iter().filter(is_defined).enumerate().map(|(n, group)| requester(n, group)));

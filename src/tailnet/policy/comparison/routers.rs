@@ -1,4 +1,4 @@
-//! Finds the nodes whose routes may differ, without listing thousands of routes for each node.
+//! Finds the nodes whose routes may differ, and at which routers, without listing thousands of routes for each node.
 
 use super::super::PolicyView;
 use super::super::bit_set::BitSet;
@@ -6,7 +6,7 @@ use super::super::budget::{Budget, OverBudget};
 use super::super::peer_visibility::RouteTerms;
 use super::super::program::DestinationMatch;
 use foldhash::HashMap;
-use quorumscale_state::NodeId;
+use quorumscale_state::{NodeId, State};
 use std::collections::BTreeMap;
 
 /// The routers under both policies.
@@ -15,7 +15,15 @@ pub(super) struct Routers<'r> {
     budget: &'r Budget,
     /// The groups in each list have the same forwarding rules, and differ only in visibility.
     alike: Vec<Vec<Group>>,
-    checked_viewers: HashMap<NodeId, bool>,
+}
+
+/// Nodes that have the same terms at some routers, and whose terms there differ between the policies.
+pub(super) struct Affected<'s> {
+    pub routers: &'s [NodeId],
+    /// One of the nodes.
+    pub viewer: NodeId,
+    /// The union of the nodes' sets.
+    pub devices: BitSet,
 }
 
 /// Routers that each policy treats identically.
@@ -41,20 +49,42 @@ impl<'r> Routers<'r> {
             budget.keep(seen_by.iter().map(BitSet::bytes).sum())?;
             alike.entry((connectors, forwarded)).or_default().push(Group { nodes, seen_by });
         }
-        Ok(Self { views, budget, alike: alike.into_values().collect(), checked_viewers: HashMap::default() })
+        Ok(Self { views, budget, alike: alike.into_values().collect() })
+    }
+
+    /// Groups the viewers whose routes change in the same way, so that a router's routes are listed once for each group.
+    pub fn affected(&self, viewers: &[(NodeId, BitSet)], state: &State) -> Result<Vec<Affected<'_>>, OverBudget> {
+        let (mut all, mut positions) = (Vec::new(), HashMap::default());
+        let ([old, new], budget) = (self.views, self.budget);
+        for &(viewer, ref devices) in viewers {
+            if !self.routes_may_differ(viewer)? {
+                continue;
+            }
+            // A standby router also receives the routes that it has itself, and an ingress those of its targets.
+            let is_special = old.classes.routers.contains(&viewer) || state.ingress_replica(viewer).is_some();
+            for (number, Group { nodes, .. }) in self.alike.iter().flatten().enumerate() {
+                let Some(&router) = nodes.iter().find(|router| **router != viewer) else { continue };
+                let both = [terms(old, viewer, router, budget)?, terms(new, viewer, router, budget)?];
+                if both[0] == both[1] {
+                    continue;
+                }
+                let steps: usize = both.iter().flatten().map(RouteTerms::steps).sum();
+                let position = *positions.entry((number, both, is_special.then_some(viewer))).or_insert(all.len());
+                if position == all.len() {
+                    budget.keep(300 + 24 * steps)?;
+                    all.push(Affected { routers: nodes, viewer, devices: BitSet::default() });
+                }
+                let known = all[position].devices.bytes();
+                all[position].devices.add(devices);
+                budget.keep(all[position].devices.bytes() - known)?;
+                budget.spend(devices.bytes() / 8)?;
+            }
+        }
+        Ok(all)
     }
 
     /// Returns false if a node has the same terms at every router.
-    pub fn routes_may_differ(&mut self, viewer: NodeId) -> Result<bool, OverBudget> {
-        if let Some(known) = self.checked_viewers.get(&viewer) {
-            return Ok(*known);
-        }
-        let differs = self.compare(viewer)?;
-        self.checked_viewers.insert(viewer, differs);
-        Ok(differs)
-    }
-
-    fn compare(&self, viewer: NodeId) -> Result<bool, OverBudget> {
+    fn routes_may_differ(&self, viewer: NodeId) -> Result<bool, OverBudget> {
         let ([old, new], classes) = (self.views, self.views.each_ref().map(|view| view.class_of(viewer)));
         for groups in &self.alike {
             self.budget.spend(2 * groups.len())?;
@@ -126,11 +156,17 @@ mod tests {
                 PolicyView::new(Arc::new(policy), tailnet)
             });
             let ([old, new], budget) = (&views, &Budget::of(&state));
-            let mut routers = Routers::new(&views, budget).unwrap();
-            for (viewer, _) in old.classes.nodes().chain(old.classes.nodes()) {
-                let differs = |id: &NodeId| terms(old, viewer, *id, budget) != terms(new, viewer, *id, budget);
-                let expected = old.classes.routers.iter().any(differs);
-                assert_eq!(routers.routes_may_differ(viewer), Ok(expected), "seed {seed}");
+            let routers = Routers::new(&views, budget).unwrap();
+            let viewers: Vec<_> =
+                old.classes.nodes().enumerate().map(|(n, (id, _))| (id, BitSet::from_iter([n]))).collect();
+            let affected = routers.affected(&viewers, &state).unwrap();
+            for (position, &(viewer, _)) in viewers.iter().enumerate() {
+                let both = |viewer, router| [old, new].map(|view| terms(view, viewer, router, budget));
+                for &router in old.classes.routers.iter().filter(|router| **router != viewer) {
+                    let found = affected.iter().find(|it| it.devices.has(position) && it.routers.contains(&router));
+                    let expected = Some(both(viewer, router)).filter(|[before, after]| before != after);
+                    assert_eq!(found.map(|it| both(it.viewer, router)), expected, "seed {seed}");
+                }
             }
         }
     }

@@ -13,11 +13,12 @@ use super::super::ssh::SshEntry;
 use super::super::{PeerVisibility, Policy, PolicyView, wire_ssh};
 use super::endpoints::Endpoints;
 use super::permits::port_text;
-use super::routers::{Routers, terms};
+use super::routers::{Affected, Routers, terms};
 use ipnet::IpNet;
 use quorumscale_dns::overrides::Overrides;
 use quorumscale_state::{NodeId, State};
 use serde_json::json;
+use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
@@ -45,17 +46,20 @@ impl<'c> Changes<'c> {
         let (views, state, endpoints, budget) = (self.views, self.state, self.endpoints, self.budget);
         self.add(&(0..endpoints.devices.len()).collect(), |view| Ok(of_all_nodes(&view.policy)))?;
         let (viewers, has_via) = (self.viewers()?, views.iter().any(PolicyView::has_via));
-        // Most comparisons never look at the routes.
-        let mut routers = None;
-        let mut routes_may_differ = |node: NodeId| {
-            let known = routers.take().map_or_else(|| Routers::new(views, budget), Ok)?;
-            routers.insert(known).routes_may_differ(node)
-        };
         for (node, devices) in &viewers {
             self.add(devices, |view| of_node(view, *node, budget))?;
-            if has_via && routes_may_differ(*node)? {
-                self.add(devices, |view| routes(view, state, *node, false, budget))?;
+        }
+        // Most comparisons never look at the routes.
+        let routers = LazyCell::new(|| Routers::new(views, budget));
+        let affected = LazyCell::new(|| routers.as_ref().map_err(|error| *error)?.affected(&viewers, state));
+        let add_routes = |changes: &mut Self, is_exact| {
+            for Affected { routers, viewer, devices } in affected.as_ref().map_err(|error| *error)? {
+                changes.add(devices, |view| routes(view, state, *viewer, routers, is_exact, budget))?;
             }
+            Ok(())
+        };
+        if has_via {
+            add_routes(self, false)?;
         }
         let has_posture = |from: &SourceMatch| matches!(from, SourceMatch::Own(_, postures) if !postures.is_empty());
         if views.iter().flat_map(|view| &view.classes.program.rules).any(|rule| has_posture(&rule.from)) {
@@ -80,13 +84,7 @@ impl<'c> Changes<'c> {
                     self.record(true, change, devices)?;
                 }
             }
-            if is_explained {
-                continue;
-            }
-            if routes_may_differ(*node)? {
-                self.add(devices, |view| routes(view, state, *node, true, budget))?;
-            }
-            if has_via && views[0].classes.routers.contains(node) {
+            if !is_explained && has_via && views[0].classes.routers.contains(node) {
                 budget.keep(views.iter().map(|view| view.classes.filter_bytes(*node)).sum())?;
                 let [old, new] = views.each_ref().map(|view| view.fingerprint_of(*node));
                 if old != new && views[0].filter_of(*node) != views[1].filter_of(*node) {
@@ -94,7 +92,7 @@ impl<'c> Changes<'c> {
                 }
             }
         }
-        Ok(())
+        if is_explained { Ok(()) } else { add_routes(self, true) }
     }
 
     /// Returns groups of nodes with the same settings, and an example of each. A router is never its own peer, so it
@@ -254,18 +252,19 @@ fn describe_profile(DnsProfile { name, overrides }: &DnsProfile) -> String {
     format!("the DNS profile {name:?} ({})", set.join(", "))
 }
 
-/// Returns the routes that a node may use. With `is_exact`, returns the routers and routes in its current map instead,
-/// which also depend on the routers' health.
+/// Returns the routes of these routers that a node may use. With `is_exact`, returns the routers and routes in its
+/// current map instead, which also depend on the routers' health.
 fn routes(
     view: &PolicyView,
     state: &State,
     viewer: NodeId,
+    routers: &[NodeId],
     is_exact: bool,
     budget: &Budget,
 ) -> Result<Settings, OverBudget> {
-    budget.spend(20 * view.classes.routers.len())?;
+    budget.spend(20 * routers.len())?;
     let mut all = Settings::new();
-    let peers = view.classes.routers.iter().filter(|id| **id != viewer && view.reach_each_other(viewer, **id));
+    let peers = routers.iter().filter(|id| **id != viewer && view.reach_each_other(viewer, **id));
     for router in peers.filter_map(|id| state.node(*id)) {
         let (name, served) = (&router.given_name, state.effective_routes(router));
         let steps = terms(view, viewer, router.id, budget)?.map_or(0, |terms| terms.steps());

@@ -115,15 +115,31 @@ fn unchanged_routes_are_not_listed_for_each_user() {
     let routes = hostinfo.routable_ips.iter().copied().collect();
     register(&mut state, 250, Owner::Tags(["tag:server".parse().expect("valid tag")].into()), hostinfo);
     run(&mut state, Command::SetApprovedRoutes { id: NodeId(101), routes });
+    let hostinfo =
+        Hostinfo::parse(r#"{"Hostname": "other", "RoutableIPs": ["10.2.0.0/24"]}"#).expect("a valid Hostinfo");
+    let routes = hostinfo.routable_ips.iter().copied().collect();
+    register(&mut state, 251, Owner::Tags(["tag:new".parse().expect("valid tag")].into()), hostinfo);
+    run(&mut state, Command::SetApprovedRoutes { id: NodeId(102), routes });
     let before = policy(
         r#""grants": [{"src": ["autogroup:member"], "dst": ["autogroup:self"], "ip": ["*"]},
         {"src": ["autogroup:member"], "dst": ["lan"], "via": ["tag:server"], "ip": ["*"]},
         {"src": ["u1@"], "dst": ["tag:new"], "ip": ["8080"]}]"#,
     );
-    for (after, is_changed) in [(before.replace("8080", "8081"), true), (format!("// A comment.\n{before}"), false)] {
+    let with_grant = |destination: &str| {
+        let grant = serde_json::json!({"src": ["autogroup:member"], "dst": [destination], "ip": ["22"]});
+        before.replace(r#""grants": ["#, &format!(r#""grants": [{grant}, "#))
+    };
+    for (after, is_changed) in [
+        (before.replace("8080", "8081"), true),
+        (format!("// A comment.\n{before}"), false),
+        // Every user gets another router as a peer, or other terms at the same router.
+        (with_grant("tag:new"), true),
+        (with_grant("10.1.0.0/24"), true),
+    ] {
         // Listing the routes for each user takes more than twice as many steps.
         let budget = Budget::with_limits(5_000_000, 1 << 30);
-        let found = compare_within(&before, &after, &state, &[], &budget).expect("both policies are valid");
+        let proposed = Policy::parse(&after).expect("a valid policy");
+        let found = compare_within((&before).into(), &after, proposed, &state, &[], &budget).expect("a valid policy");
         assert!(found.is_complete && found.changes.is_empty() != is_changed, "{after}");
     }
 }
