@@ -139,9 +139,6 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
 }
 
 fn show_change(context: &mut Context<'_>, change: &str, webhook: &Webhook) -> Result<(), Error> {
-    for event in &webhook.inactive_subscriptions {
-        context.warn(&format!("this server never sends {event}, because it has no user approval"));
-    }
     let mut summary = format!("Webhook {} {change}", webhook.endpoint_id);
     if let Some(secret) = &webhook.secret {
         summary += &format!(".\nSecret (shown once, store it now): {secret}");
@@ -152,16 +149,12 @@ fn show_change(context: &mut Context<'_>, change: &str, webhook: &Webhook) -> Re
 fn webhook_table(webhooks: &[Webhook]) -> Table {
     let mut table = Table::new(&["ID", "URL", "Provider", "Events", "Status", "Pending", "Dropped"]);
     for webhook in webhooks {
-        let label = |event: &String| match webhook.inactive_subscriptions.contains(event) {
-            true => format!("{event} (never sent)"),
-            false => event.clone(),
-        };
         let dropped = webhook.status.dropped_events.to_string();
         table.row(vec![
             webhook.endpoint_id.as_str().into(),
             webhook.endpoint_url.as_str().into(),
             webhook.provider_type.as_str().into(),
-            Cell::list(&webhook.subscriptions.iter().map(label).collect::<Vec<_>>()),
+            Cell::list(&webhook.subscriptions),
             status(&webhook.status),
             webhook.status.pending_events.to_string().into(),
             match &webhook.status.last_dropped_at {

@@ -18,9 +18,6 @@ pub struct Webhook {
     pub created: String,
     pub last_modified: String,
     pub subscriptions: Vec<String>,
-    /// The subscriptions to events that this server never sends. There are none.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub inactive_subscriptions: Vec<String>,
     /// The signing secret. Only returned when the webhook is created or its secret is rotated.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub secret: Option<String>,
@@ -82,7 +79,6 @@ impl Webhook {
             created: record.created.to_string(),
             last_modified: record.modified.to_string(),
             subscriptions: record.subscriptions.iter().cloned().map(String::from).collect(),
-            inactive_subscriptions: Vec::new(),
             secret: None,
             status: WebhookStatus {
                 pending_events: queue.pending(),

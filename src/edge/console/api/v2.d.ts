@@ -211,7 +211,6 @@ export interface components {
       creatorLoginName: string;
       endpointId: string;
       endpointUrl: string;
-      inactiveSubscriptions?: string[];
       lastModified: string;
       providerType: string;
       secret?: string;

@@ -70,14 +70,8 @@ function endpoint({ endpointId, endpointUrl, providerType }) {
 }
 
 /** @param {Webhook} webhook */
-function events({ subscriptions, inactiveSubscriptions = [] }) {
-  return badges(
-    subscriptions.map((name) =>
-      inactiveSubscriptions.includes(name)
-        ? badge(`${name} (never sent)`, "warn")
-        : badge(eventLabel(name), "", { title: name }),
-    ),
-  );
+function events({ subscriptions }) {
+  return badges(subscriptions.map((name) => badge(eventLabel(name), "", { title: name })));
 }
 
 /**
