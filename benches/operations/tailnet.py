@@ -185,9 +185,9 @@ class Tailnet:
             # Only the last version has tests, which would take most of the time.
             included = tests if version == POLICY_VERSIONS - 1 else []
             self.set_policy(policy | {"tests": included, "hosts": {"printer": f"10.200.2.{version + 1}"}})
-        added = {"src": ["group:staff"], "dst": [self.tags[0]], "ip": ["tcp:22"]}
-        edited = json.dumps(policy | {"tests": tests, "grants": [*grants, added]}, indent=2)
-        self.values["edited_policy_json"] = json.dumps(edited)
+        for name, source, destination in [("peer", "group:staff", "tag:connector"), ("routes", "autogroup:member", "198.18.0.0/15")]:
+            edited = policy | {"tests": tests, "grants": [*grants, {"src": [source], "dst": [destination], "ip": ["tcp:22"]}]}
+            self.values[f"policy_with_{name}_json"] = json.dumps(json.dumps(edited, indent=2))
 
     def add_applications(self) -> None:
         for n in range(2 * self.scale):

@@ -1,6 +1,6 @@
 //! Tests the size and work limits by counting entries and steps instead of measuring time.
 
-use super::comparison::compare_within;
+use super::comparison::{Comparison, compare_within};
 use super::explain::{Explanation, Question, explain, explain_within, trials, trials_within};
 use super::tests::{run, tailnet};
 use super::{Budget, Cancellation, CompiledPolicies, Policy, PolicyError};
@@ -33,6 +33,10 @@ fn with_ipset(mut policy: Value) -> Value {
 
 fn check(policy: &Value) -> Result<Policy, PolicyError> {
     Policy::check(&policy.to_string(), &State::default())
+}
+
+fn compare(before: &str, after: &str, state: &State, budget: &Budget) -> Result<Comparison, PolicyError> {
+    compare_within(before.into(), after, Policy::parse_submitted(after, state)?, state, &[], budget)
 }
 
 fn access(source: &str, destination: &str) -> Question {
@@ -218,11 +222,7 @@ fn work_is_linear_in_the_policy() {
         let (text, budgets) = (uniform(n, 1000), [(); 3].map(|()| Budget::of(&state)));
         Policy::check_within(&text, &state, &budgets[0]).expect("a valid policy");
         assert_eq!(trials_within(&text, &state, &budgets[1]).expect("tests run").passed, 4);
-        assert!(
-            compare_within(&text, &uniform(n, 9000), &state, &[], &budgets[2])
-                .expect("comparison succeeds")
-                .is_complete
-        );
+        assert!(compare(&text, &uniform(n, 9000), &state, &budgets[2]).expect("comparison succeeds").is_complete);
         budgets.map(|budget| budget.steps())
     };
     for (small, large) in steps(100).into_iter().zip(steps(1000)) {
@@ -265,7 +265,7 @@ fn every_operation_stops_at_its_budget() {
         assert!(checked.0.starts_with("running tests[0]: ") && checked.0.contains(reason), "{checked}");
         assert!(!checked.is_failed_test());
         assert_eq!(trials_within(&text, &state, &budget()), Err(checked));
-        assert!(!compare_within("{}", &text, &state, &[], &budget()).expect("both are valid").is_complete);
+        assert!(!compare("{}", &text, &state, &budget()).expect("both are valid").is_complete);
         for question in [
             access("alice@", "tag:t0:1000"),
             Question::Ssh { source: "alice@".into(), destination: "l0@tag:t0".into() },
@@ -363,11 +363,7 @@ fn large_realistic_policy_fits_budget() {
     let (text, state) = (policy.to_string(), tailnet(&names.iter().map(String::as_str).collect::<Vec<_>>()));
     assert_eq!(trials(&text, &state).expect("tests run").passed, 2 * tests);
     let budgets = [(); 3].map(|()| Budget::of(&state));
-    assert!(
-        compare_within(&text, &text.replace(":443", ":8443"), &state, &[], &budgets[0])
-            .expect("valid policies")
-            .is_complete
-    );
+    assert!(compare(&text, &text.replace(":443", ":8443"), &state, &budgets[0]).expect("valid policies").is_complete);
     explain_within(&text, &state, &access("autogroup:member", "tag:t0:443"), &budgets[1]).expect("query succeeds");
     let route = Question::Route { prefix: "0.0.0.0/0".into(), node: "1".into() };
     explain_within(&text, &state, &route, &budgets[2]).expect("query succeeds");

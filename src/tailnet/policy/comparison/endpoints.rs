@@ -4,11 +4,13 @@
 use super::super::bit_set::BitSet;
 use super::super::budget::{Budget, OverBudget};
 use super::super::classes::{ClassId, Classes};
+use super::super::prefix_map::PrefixMap;
 use super::super::program::DestinationMatch;
-use super::super::ranges::{Range, TAILNET};
+use super::super::ranges::{INTERNET, Range, TAILNET};
+use super::MAX_NAMED_ROUTES;
 use foldhash::HashMap;
 use quorumscale_state::{NodeId, Owner, ServiceName, UserId};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// All endpoints, indexed by number.
 pub(super) struct Endpoints {
@@ -28,6 +30,8 @@ pub(super) struct Endpoint {
     pub user: Option<UserId>,
     /// Whether the nodes belong to more than one user.
     pub is_shared: bool,
+    /// The number of routed subnets that a range represents, because no rule tells them apart.
+    pub subnets: usize,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -80,6 +84,7 @@ impl Endpoints {
                         devices: BitSet::default(),
                         user,
                         is_shared: false,
+                        subnets: 0,
                     });
                     found.all.len() - 1
                 })
@@ -91,13 +96,15 @@ impl Endpoints {
             budget.keep(endpoint.devices.bytes() - known)?;
         }
         found.all.iter_mut().filter(|endpoint| endpoint.is_shared).for_each(|endpoint| endpoint.user = None);
-        let mut add_external = |kind| {
-            found.all.push(Endpoint { kind, devices: BitSet::default(), user: None, is_shared: false });
+        let mut add_external = |kind, subnets| {
+            found.all.push(Endpoint { kind, devices: BitSet::default(), user: None, is_shared: false, subnets });
         };
-        (0..found.services.len()).map(EndpointKind::Service).for_each(&mut add_external);
-        ranges(before).union(&ranges(after)).for_each(|range| add_external(EndpointKind::Range(*range)));
+        (0..found.services.len()).for_each(|service| add_external(EndpointKind::Service(service), 0));
+        for (range, subnets) in ranges([before, after], budget)? {
+            add_external(EndpointKind::Range(range), subnets);
+        }
         if has_internet(before) || has_internet(after) {
-            add_external(EndpointKind::Internet);
+            add_external(EndpointKind::Internet, 0);
         }
         budget.keep(size_of_val(found.all.as_slice()))?;
         Ok(found)
@@ -124,16 +131,39 @@ impl Endpoints {
     }
 }
 
-/// Returns the routed subnets and the ranges named in rules, except those that overlap the tailnet.
-fn ranges(classes: &Classes) -> BTreeSet<Range> {
+/// Returns the ranges named in rules and the routed subnets, except those that overlap the tailnet, each with the number of
+/// subnets that it represents.
+fn ranges(sides: [&Classes; 2], budget: &Budget) -> Result<BTreeMap<Range, usize>, OverBudget> {
+    let is_outside = |range: &Range| !TAILNET.iter().any(|tailnet| tailnet.overlaps(range));
+    let named: BTreeSet<Range> = sides.into_iter().flat_map(named_ranges).collect();
+    let mut by_prefix = PrefixMap::default();
+    named.iter().for_each(|range| by_prefix.add(*range, *range));
+    let mut alike = BTreeMap::<_, Vec<Range>>::new();
+    // Both sides have the same routers.
+    for range in sides[0].external_ranges().filter(|range| is_outside(range) && !named.contains(range)) {
+        budget.spend(20 + by_prefix.steps())?;
+        // The longest prefix that covers a subnet determines the others.
+        let key = (by_prefix.covering(*range).next(), INTERNET.iter().any(|part| part.covers(range)));
+        alike.entry(key).or_default().push(*range);
+    }
+    let mut all: BTreeMap<_, _> = named.into_iter().filter(is_outside).map(|range| (range, 1)).collect();
+    for subnets in alike.into_values() {
+        match subnets.len() {
+            0..=MAX_NAMED_ROUTES => all.extend(subnets.into_iter().map(|range| (range, 1))),
+            count => _ = all.insert(subnets[0], count),
+        }
+    }
+    Ok(all)
+}
+
+fn named_ranges(classes: &Classes) -> impl Iterator<Item = Range> {
     let program = &classes.program;
     let targets = program.rules.iter().flat_map(|compiled| &compiled.targets).filter_map(|target| match &target.to {
         DestinationMatch::Range(range) => Some(*range),
         _ => None,
     });
     let sources = program.sources.iter().flat_map(|source| &source.ranges).copied();
-    let all = targets.chain(sources).chain(classes.external_ranges().copied());
-    all.filter(|range| !TAILNET.iter().any(|tailnet| tailnet.overlaps(range))).collect()
+    targets.chain(sources)
 }
 
 fn has_internet(classes: &Classes) -> bool {

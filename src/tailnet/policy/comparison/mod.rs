@@ -37,6 +37,8 @@ use std::sync::Arc;
 
 /// The maximum number of changes that a comparison lists.
 const MAX_CHANGES: usize = 500;
+/// More subnets or routes than this are counted instead of named. An app connector has thousands.
+const MAX_NAMED_ROUTES: usize = 10;
 
 /// The differences in access between two policies.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

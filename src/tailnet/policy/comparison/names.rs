@@ -176,10 +176,10 @@ impl<'e> Names<'e> {
         }
         self.add_devices(&mut side, &self.endpoints.devices_of(endpoints), budget)?;
         let is_all = side.names.first().is_some_and(|name| name == "*");
-        let kinds = || endpoints.iter().filter_map(|endpoint| self.endpoints.all.get(endpoint)).map(|found| found.kind);
-        let services = kinds().filter(|kind| matches!(kind, EndpointKind::Service(_))).count();
+        let members = || endpoints.iter().filter_map(|endpoint| self.endpoints.all.get(endpoint));
+        let services = members().filter(|it| matches!(it.kind, EndpointKind::Service(_))).count();
         let has_all_services = is_all && services == self.endpoints.services.len();
-        for kind in kinds() {
+        for &Endpoint { kind, subnets, .. } in members() {
             let name = match kind {
                 EndpointKind::Service(service) if !has_all_services => self.endpoints.services[service].to_string(),
                 EndpointKind::Service(_) => continue,
@@ -187,9 +187,10 @@ impl<'e> Names<'e> {
                 _ if is_all => continue,
                 EndpointKind::Nodes(_) => continue,
                 EndpointKind::Internet => "autogroup:internet".into(),
+                EndpointKind::Range(range) if subnets > 1 => format!("{subnets} subnets such as {range}"),
                 EndpointKind::Range(range) => self.hosts.get(&range).cloned().unwrap_or_else(|| range.to_string()),
             };
-            side.add(name.clone(), name, true);
+            side.add(name.clone(), name, subnets <= 1);
         }
         Ok(side)
     }

@@ -11,6 +11,7 @@ use super::super::recording::SessionRecording;
 use super::super::sharing::ExternalTailnet;
 use super::super::ssh::SshEntry;
 use super::super::{PeerVisibility, Policy, PolicyView, wire_ssh};
+use super::MAX_NAMED_ROUTES;
 use super::endpoints::Endpoints;
 use super::permits::port_text;
 use super::routers::{Affected, Routers, terms};
@@ -21,6 +22,7 @@ use serde_json::json;
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
+use std::rc::Rc;
 
 /// Phrases that complete "gains" and "loses".
 type Settings = BTreeSet<String>;
@@ -31,13 +33,15 @@ pub(super) struct Changes<'c> {
     state: &'c State,
     endpoints: &'c Endpoints,
     budget: &'c Budget,
+    /// The routes of the routers that were compared.
+    served: BTreeMap<NodeId, Rc<[IpNet]>>,
     /// Positions in [`Endpoints::devices`], by whether the setting is gained and by the setting.
     pub found: BTreeMap<(bool, String), BitSet>,
 }
 
 impl<'c> Changes<'c> {
     pub fn new(views: &'c [PolicyView; 2], state: &'c State, endpoints: &'c Endpoints, budget: &'c Budget) -> Self {
-        Self { views, state, endpoints, budget, found: BTreeMap::new() }
+        Self { views, state, endpoints, budget, served: BTreeMap::new(), found: BTreeMap::new() }
     }
 
     /// Finds the changes. Keeps those found so far if the budget runs out. Most changes to the allowed traffic also
@@ -53,10 +57,7 @@ impl<'c> Changes<'c> {
         let routers = LazyCell::new(|| Routers::new(views, budget));
         let affected = LazyCell::new(|| routers.as_ref().map_err(|error| *error)?.affected(&viewers, state));
         let add_routes = |changes: &mut Self, is_exact| {
-            for Affected { routers, viewer, devices } in affected.as_ref().map_err(|error| *error)? {
-                changes.add(devices, |view| routes(view, state, *viewer, routers, is_exact, budget))?;
-            }
-            Ok(())
+            affected.as_ref().map_err(|error| *error)?.iter().try_for_each(|it| changes.add_routes(it, is_exact))
         };
         if has_via {
             add_routes(self, false)?;
@@ -119,6 +120,33 @@ impl<'c> Changes<'c> {
         self.budget.spend(old.iter().chain(&new).map(|setting| 20 + setting.len()).sum())?;
         old.difference(&new).try_for_each(|setting| self.record(false, setting, devices))?;
         new.difference(&old).try_for_each(|setting| self.record(true, setting, devices))
+    }
+
+    /// Compares the routes that nodes may use. With `is_exact`, compares the routers and routes in their current maps
+    /// instead, which also depend on the routers' health.
+    fn add_routes(&mut self, affected: &Affected, is_exact: bool) -> Result<(), OverBudget> {
+        let (&Affected { routers, viewer, ref devices }, views, state, budget) =
+            (affected, self.views, self.state, self.budget);
+        for router in routers.iter().filter_map(|id| state.node(*id)) {
+            let served = self.served.entry(router.id).or_insert_with(|| state.effective_routes(router).into()).clone();
+            let offer = |view: &PolicyView| {
+                let Some(terms) = terms(view, viewer, router.id, budget)? else { return Ok(Offer::default()) };
+                budget.spend(served.len() * (50 + 4 * terms.steps()))?;
+                budget.keep(100 + 40 * served.len())?;
+                let (exits, subnets) = if is_exact {
+                    let PeerVisibility { exits, routes, .. } = view.visibility(state, viewer, router);
+                    (exits, routes)
+                } else {
+                    view.visible_routes(viewer, router.id, &served, &|_, _| true)
+                };
+                Ok(Offer { is_peer: is_exact, has_exit: !exits.is_empty(), subnets })
+            };
+            let (old, new) = (offer(&views[0])?, offer(&views[1])?);
+            for (is_gain, with, without) in [(false, &old, &new), (true, &new, &old)] {
+                with.beyond(without, &router.given_name).iter().try_for_each(|it| self.record(is_gain, it, devices))?;
+            }
+        }
+        Ok(())
     }
 
     fn record(&mut self, is_gain: bool, setting: &str, devices: &BitSet) -> Result<(), OverBudget> {
@@ -252,35 +280,29 @@ fn describe_profile(DnsProfile { name, overrides }: &DnsProfile) -> String {
     format!("the DNS profile {name:?} ({})", set.join(", "))
 }
 
-/// Returns the routes of these routers that a node may use. With `is_exact`, returns the routers and routes in its
-/// current map instead, which also depend on the routers' health.
-fn routes(
-    view: &PolicyView,
-    state: &State,
-    viewer: NodeId,
-    routers: &[NodeId],
-    is_exact: bool,
-    budget: &Budget,
-) -> Result<Settings, OverBudget> {
-    budget.spend(20 * routers.len())?;
-    let mut all = Settings::new();
-    let peers = routers.iter().filter(|id| **id != viewer && view.reach_each_other(viewer, **id));
-    for router in peers.filter_map(|id| state.node(*id)) {
-        let (name, served) = (&router.given_name, state.effective_routes(router));
-        let steps = terms(view, viewer, router.id, budget)?.map_or(0, |terms| terms.steps());
-        budget.spend(served.len() * (50 + 4 * steps))?;
-        budget.keep(100 + 40 * served.len())?;
-        let (exits, subnets): (Vec<IpNet>, Vec<IpNet>) = if is_exact {
-            let PeerVisibility { exits, routes, .. } = view.visibility(state, viewer, router);
-            all.insert(format!("the peer {name}"));
-            (exits, routes)
-        } else {
-            view.visible_routes(viewer, router.id, &served, &|_, _| true)
+/// What a node gets from a router.
+#[derive(Default)]
+struct Offer {
+    is_peer: bool,
+    has_exit: bool,
+    /// In ascending order.
+    subnets: Vec<IpNet>,
+}
+
+impl Offer {
+    /// Describes what `other` lacks.
+    fn beyond(&self, other: &Self, name: &str) -> Vec<String> {
+        let subnets: Vec<_> = self.subnets.iter().filter(|route| other.subnets.binary_search(route).is_err()).collect();
+        let mut all = match subnets.len() {
+            0..=MAX_NAMED_ROUTES => {
+                subnets.iter().map(|route| format!("the route to {route} through {name}")).collect()
+            }
+            count => vec![format!("{count} routes through {name}, such as {}", subnets[0])],
         };
-        all.extend((!exits.is_empty()).then(|| format!("the exit node {name}")));
-        all.extend(subnets.iter().map(|route| format!("the route to {route} through {name}")));
+        all.extend((self.is_peer && !other.is_peer).then(|| format!("the peer {name}")));
+        all.extend((self.has_exit && !other.has_exit).then(|| format!("the exit node {name}")));
+        all
     }
-    Ok(all)
 }
 
 /// Returns a node's access to the same user's nodes. Permits don't cover the postures of these rules, because nodes of

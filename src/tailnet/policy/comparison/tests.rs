@@ -105,8 +105,8 @@ fn covers_ssh_and_capabilities() {
     assert_eq!(changes(&grants(&[]), &app), ["bob's machines gain example.com/cap/edit at tag:server"]);
 }
 
-#[test]
-fn unchanged_routes_are_not_listed_for_each_user() {
+/// Returns 100 users, a router with 1,000 routes in `lan`, and one with a single route elsewhere.
+fn with_routers() -> State {
     let names: Vec<String> = (0..100).map(|n| format!("u{n}")).collect();
     let mut state = tailnet(&names.iter().map(String::as_str).collect::<Vec<_>>());
     let routes: Vec<String> = (0..1000).map(|n| format!("10.1.{}.{}/32", n / 100, n % 100 * 2)).collect();
@@ -120,6 +120,28 @@ fn unchanged_routes_are_not_listed_for_each_user() {
     let routes = hostinfo.routable_ips.iter().copied().collect();
     register(&mut state, 251, Owner::Tags(["tag:new".parse().expect("valid tag")].into()), hostinfo);
     run(&mut state, Command::SetApprovedRoutes { id: NodeId(102), routes });
+    state
+}
+
+#[test]
+fn many_routes_are_counted() {
+    let via = |source: &str| {
+        policy(&format!(r#""grants": [{{"src": ["{source}"], "dst": ["lan"], "via": ["tag:server"], "ip": ["*"]}}]"#))
+    };
+    let found = compare(&via("u1@"), &via("u2@"), &with_routers()).expect("valid policies");
+    let texts: Vec<&str> = found.changes.iter().map(|change| change.text.as_str()).collect();
+    let expected = [
+        "u1's machines lose 1000 subnets such as 10.1.0.0:* and lan:*",
+        "u1's machines lose 1000 routes through router, such as 10.1.0.0/32",
+        "u2's machines gain 1000 subnets such as 10.1.0.0:* and lan:*",
+        "u2's machines gain 1000 routes through router, such as 10.1.0.0/32",
+    ];
+    assert_eq!(texts, expected);
+}
+
+#[test]
+fn unchanged_routes_are_not_listed_for_each_user() {
+    let state = with_routers();
     let before = policy(
         r#""grants": [{"src": ["autogroup:member"], "dst": ["autogroup:self"], "ip": ["*"]},
         {"src": ["autogroup:member"], "dst": ["lan"], "via": ["tag:server"], "ip": ["*"]},
@@ -135,6 +157,7 @@ fn unchanged_routes_are_not_listed_for_each_user() {
         // Every user gets another router as a peer, or other terms at the same router.
         (with_grant("tag:new"), true),
         (with_grant("10.1.0.0/24"), true),
+        (with_grant("*").replacen("autogroup:member", "*", 1), true),
     ] {
         // Listing the routes for each user takes more than twice as many steps.
         let budget = Budget::with_limits(5_000_000, 1 << 30);
