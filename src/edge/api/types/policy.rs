@@ -72,7 +72,8 @@ pub struct AccessChange {
     pub change: String,
     /// Users, tags and groups in policy syntax, and nodes by name.
     pub sources: Vec<String>,
-    /// Empty for a permission or a setting.
+    /// More than ten subnets that no rule tells apart are one item, `N subnets such as X`. Empty for a permission or a
+    /// setting.
     pub destinations: Vec<String>,
     /// Ports as in a policy (`443`, `udp:53`), `ssh as root`, an application's capability, a permission or a setting.
     pub access: String,

@@ -3,8 +3,8 @@
 //! # Size
 //!
 //! The log keeps 16 MiB of `changes` and of text beyond 200 characters. Above that size, the oldest entries of the
-//! actor who uses the most space are shortened. An entry above 8 MiB is stored without its changes. The text of entries by members and nodes is always limited to 200
-//! characters.
+//! actor who uses the most space are shortened. An entry above 8 MiB is stored without its changes. The text of entries
+//! by members and nodes is always limited to 200 characters.
 
 use super::detail::{AuditDetail, MAX_ENTRY_BYTES};
 use super::event::EventDetail;
