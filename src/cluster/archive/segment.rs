@@ -46,9 +46,10 @@ pub fn digest(hash: &StateHash) -> String {
 }
 
 pub fn seal(steps: &[Step], key: &EncryptionKey) -> io::Result<Vec<u8>> {
-    let mut out = EncryptingWriter::new(Vec::new(), key)?;
-    zstd::stream::copy_encode(serde_json::to_vec(steps)?.as_slice(), &mut out, zstd::DEFAULT_COMPRESSION_LEVEL)?;
-    out.finish()
+    let encrypted = EncryptingWriter::new(Vec::new(), key)?;
+    let mut out = io::BufWriter::new(zstd::Encoder::new(encrypted, zstd::DEFAULT_COMPRESSION_LEVEL)?);
+    serde_json::to_writer(&mut out, steps)?;
+    out.into_inner().map_err(io::IntoInnerError::into_error)?.finish()?.finish()
 }
 
 /// A decrypted segment.

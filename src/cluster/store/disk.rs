@@ -240,8 +240,13 @@ impl Disk {
 
     /// Returns an empty batch.
     pub fn batch(&self) -> Batch<'_> {
+        self.batch_with_capacity(0)
+    }
+
+    /// Returns an empty batch with room for this many bytes. A large batch that grows is copied several times.
+    pub fn batch_with_capacity(&self, bytes: usize) -> Batch<'_> {
         match &self.engine {
-            Engine::RocksDb(db) => Batch::RocksDb(db, WriteBatch::default()),
+            Engine::RocksDb(db) => Batch::RocksDb(db, WriteBatch::with_capacity_bytes(bytes)),
             #[cfg(any(test, feature = "testing"))]
             Engine::Simulated(disk) => Batch::Simulated(disk, Vec::new()),
         }

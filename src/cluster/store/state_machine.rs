@@ -355,11 +355,13 @@ impl ApplyBatch {
         }
         let StateMachine { disk, state, applied, feed, record_checker, .. } = machine;
         let started_at = Instant::now();
-        let mut batch = disk.batch();
-        for (key, value) in &self.rows {
+        // RocksDB adds a few bytes to each record, and the applied position takes a few kilobytes.
+        let sizes = self.rows.iter().map(|(key, value)| 16 + key.len() + value.as_ref().map_or(0, Vec::len));
+        let mut batch = disk.batch_with_capacity(sizes.sum::<usize>() + (8 << 10));
+        for (key, value) in self.rows {
             match value {
-                Some(value) => batch.put(ColumnFamily::State, key, value),
-                None => batch.delete(ColumnFamily::State, key),
+                Some(value) => batch.put(ColumnFamily::State, &key, &value),
+                None => batch.delete(ColumnFamily::State, &key),
             }
         }
         put_applied(&mut batch, applied, state);

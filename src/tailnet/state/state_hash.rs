@@ -38,7 +38,7 @@ impl StateHash {
 
     /// Removes the old records of some writes, and adds the new ones. It hashes several at once, with SIMD.
     pub(crate) fn follow(&mut self, writes: &[Write]) {
-        let mut jobs = Vec::new();
+        let mut jobs = Vec::with_capacity(2 * writes.len());
         for Write { key, before, after } in writes {
             for (value, is_added) in [(before, false), (after, true)] {
                 let Some(value) = value.as_deref() else { continue };

@@ -86,7 +86,7 @@ impl State {
 
     /// Returns the rows that turn an earlier state into this one.
     pub fn rows_since(&self, earlier: &Self) -> Vec<Row> {
-        [self.tables.rows_since(&earlier.tables), self.hosted.rows_since(&earlier.hosted)].concat()
+        self.tables.rows_since(&earlier.tables).into_iter().chain(self.hosted.rows_since(&earlier.hosted)).collect()
     }
 
     /// Returns the per-table hashes. Unlike [`State::hash`], this reads no records, because each command updates them
