@@ -63,7 +63,7 @@ impl TailnetSettings {
     }
 }
 
-/// Describes the keys that don't fit the cluster's domain. The file is valid by itself, so the replica starts.
+/// Describes the keys that conflict with the cluster's domain. The file itself is valid, so the replica still starts.
 fn domain_conflict_warning(problems: &[String]) -> Option<String> {
     const KEYS: [&str; 2] = ["dns.rfc2136.zone", "dns.authoritative.name_servers"];
     let conflicts: Vec<_> = problems.iter().filter(|problem| KEYS.iter().any(|key| problem.starts_with(key))).collect();

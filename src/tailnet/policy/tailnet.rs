@@ -77,8 +77,8 @@ impl Tailnet {
         Self::with_devices(state, &|node| Device::of(state, node, policy))
     }
 
-    /// Like [`Tailnet::of`] the second state and policy, but reuses this tailnet, which is that of the first. The states may
-    /// differ only in what the policy's names mean.
+    /// Builds the tailnet for the second state and policy, reusing `self`, which was built for the first. The two states may
+    /// differ only in their name bindings.
     pub fn under(&self, [old_state, state]: [&State; 2], [old, new]: [&Policy; 2]) -> Self {
         let is_reusable = old.reads_same_attributes(new);
         if is_reusable && std::ptr::eq(old_state, state) {

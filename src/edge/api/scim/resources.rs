@@ -51,7 +51,7 @@ impl Resources {
         directory::users(&self.view, &self.domain).map(|(_, user)| user)
     }
 
-    /// Returns the users who may match a filter. Clients search for each user before they create one.
+    /// Returns the candidates for a filter. Clients search for each user before they create one.
     fn candidates(&self, filter: Option<&Filter>) -> Vec<&directory::DirectoryUser> {
         // Outside of ASCII, filters and the index convert names to lowercase differently.
         let name = filter.and_then(|it| it.required(Kind::User.name_attribute())).filter(|name| name.is_ascii());
